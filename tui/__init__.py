@@ -1,4 +1,4 @@
-"""The terminal: command line, dashboard and replay."""
+"""The user interface: command line, dashboard and replay."""
 
 from cluster import compat
 

@@ -1,4 +1,4 @@
-"""`python -m tui`: the command line."""
+"""Entry point of `python -m tui`."""
 
 from faultline_start import main
 

@@ -1,8 +1,9 @@
-"""The dashboard: one session's events on the screen, one person's keys to the session.
+"""The dashboard's Textual app: displays the events of one session and sends the user's commands to it.
 
-Law 1: data flows one way: session → store → frame clock → selectors → panes; keys flow back as commands.
-Law 2: whatever fails here fails on this side only: the cluster goes on, the terminal is restored, and the complaint is told at the end.
-Law 3: only what can be seen is computed.
+Invariants:
+- Data flows one way: session → store → frame clock → selectors → panes. Keys flow back as commands.
+- A failure in the UI does not affect the cluster. The terminal is restored, and the error is printed on exit.
+- Only visible panes are computed.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ TOAST_S_PRESENTING = 8.0
 
 
 class DashboardOptions(NamedTuple):
-    """How to set up a dashboard.
+    """The optional parts of a dashboard.
 
     Attributes:
         modes: Additional modes, and configured instances of built-in ones.
@@ -69,15 +70,14 @@ class DashboardOptions(NamedTuple):
 
 
 class FaultlineApp(App[None]):
-    """`FaultlineApp(session, initial, ui).run()`: until the person leaves. The session is closed by whoever opened it.
+    """The dashboard. `run()` returns when the user quits. The caller opens and closes the session.
 
-    `selectors`: rows of panes by name, instead of the modes' own. `complaints`: what failed on our side, to be told afterwards.
+    `selectors` overrides the `rows` functions of panes by name.
     """
 
     TITLE = "faultline"
     ENABLE_COMMAND_PALETTE = True
     COMMANDS: ClassVar = {Actions}
-    # Toasts stand above the last rows, so that the keys stay readable.
     NOTIFICATION_TIMEOUT = TOAST_S
 
     def __init__(
@@ -108,27 +108,27 @@ class FaultlineApp(App[None]):
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
-        self._leaving = Leaving(self, at_once=config.of("leave") == "at-once")
+        self._leaving = Leaving(self, at_once=config.of("quit") == "at-once")
         self.takes_mouse = config.of("mouse") == "on"
         command = config.of("clipboard")
         self._system_clipboard = Clipboard(self, options.kept, None if command == OSC52 else command)
         self._copying = Copying(self, self._system_clipboard)
-        self.lost = ""  # why the session ended, when it should not have
+        self.lost = ""  # the error message, if the session ended unexpectedly
         self._theming = Theming(self, theme, config, self._options.kept)
         self.ground = self._theming.fit
         self._sheet = ThemeStyles(self.current_theme)
 
     @property
     def complaints(self) -> list[str]:
-        """What failed on this side: tell it once the terminal is a terminal again."""
+        """The UI errors to print after the terminal has been restored."""
         return [*self.painter.complaints.values(), *([self.lost] if self.lost else [])]
 
     @property
     def frame_due(self) -> bool:
-        """Something changed that is not painted yet."""
+        """Whether a change is waiting to be painted."""
         return self._clock is not None and self._clock.due
 
-    # ---- life -------------------------------------------------------------------------------------------------------
+    # ---- lifecycle --------------------------------------------------------------------------------------------------
 
     async def on_mount(self) -> None:
         loop = asyncio.get_running_loop()
@@ -150,17 +150,17 @@ class FaultlineApp(App[None]):
     def on_unmount(self) -> None:
         if self._clock is not None:
             self._clock.stop()
-            self._clock = None  # a run that is being ended still has something to tell, and nobody paints it
+            self._clock = None  # a run that is shutting down may still request frames
 
     async def _follow_session(self) -> None:
-        """Fold everything that the session tells, until it is over."""
+        """Apply the session's events to the store and show command responses, until the session ends."""
         try:
             async for batch in self._session.events():
                 answers = self.store.feed(batch)
                 if self._clock is not None and any(awaited(event) for event in batch):
                     self._clock.answer(news=any(takes_lead(event) for event in batch))
                 for answer in answers:
-                    self.clear_notifications()  # what the last command said is no longer the last word
+                    self.clear_notifications()  # the previous command's toast is out of date
                     if not answer.ok:
                         self.say(answer.answer or f"{answer.text} was rejected", bad=True)
                     elif answer.undoable:
@@ -193,9 +193,9 @@ class FaultlineApp(App[None]):
     # ---- painting ---------------------------------------------------------------------------------------------------
 
     def paint(self) -> None:
-        """One frame: every visible pane gets its rows."""
+        """Paint one frame by updating the rows of every visible pane."""
         if not self.is_running:
-            return  # it is being left: its screens are gone, and none is to be brought up again
+            return  # shutting down: the screens are gone and must not be recreated
         view = self.store.view
         ui = self.store.ui
         if ui.screen != self._current_name() and self._can_switch_screen:
@@ -213,7 +213,7 @@ class FaultlineApp(App[None]):
         if self._motion.behind:
             self._motion.behind = False
             self.request_frame()
-        # Magnifiers follow the terminal's cursor: to the line that is typed, else to what is chosen.
+        # Screen magnifiers follow the terminal cursor, so put it on the open prompt or else on the selection.
         named = ("narrator",) if ui.prompt is not None else (self.pane(), "overlay")
         chosen = (pane.chosen_cell() for name in named for pane in self.row_panes(name))
         self.cursor_position = next(filter(None, chosen), self.cursor_position)
@@ -223,13 +223,13 @@ class FaultlineApp(App[None]):
 
     @property
     def _can_switch_screen(self) -> bool:
-        """Whether another screen may come up: it would take the place of a question that lies over this one."""
+        """Whether no dialog is open. Switching screens would replace the dialog."""
         return not self._current_name() or isinstance(self.screen, ModeScreen)
 
     async def _show_screen(self) -> None:
-        """Bring the chosen screen up; screens are made when first seen and kept."""
+        """Switch to the screen that the UI state names. Screens are created on first use and cached."""
         if not self._can_switch_screen:
-            return  # the next frame asks again
+            return  # the next frame retries
         name = self.store.ui.screen
         if name not in self._screens:
             self._screens[name] = self.modes.load_screen(name)(self._sheet, self.painter)
@@ -259,7 +259,7 @@ class FaultlineApp(App[None]):
         if self._clock is not None:
             self._clock.focus(False)
 
-    # ---- what screens tell ------------------------------------------------------------------------------------------
+    # ---- messages from screens --------------------------------------------------------------------------------------
 
     def on_mode_screen_pressed(self, message: ModeScreen.Pressed) -> None:
         if message.key == "ctrl+c":
@@ -293,7 +293,7 @@ class FaultlineApp(App[None]):
             self.context.current.turn_overlay(message.by)
         self._request_frame_at_once()
 
-    # ---- what keys ask of the dashboard -------------------------------------------------------------------------------
+    # ---- the `Dashboard` protocol -----------------------------------------------------------------------------------
 
     def submit(self, text: str) -> None:
         """Send a command in the background."""
@@ -310,7 +310,7 @@ class FaultlineApp(App[None]):
             self.store.asked(request, text)
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
-        """The dialog of a grave command."""
+        """Open the confirmation dialog of a destructive command."""
 
         def answered(yes: bool | None) -> None:
             if yes:
@@ -319,13 +319,15 @@ class FaultlineApp(App[None]):
         self.push_screen(ConfirmScreen(text, sentence, typed), answered)
 
     def say(self, text: str, *, bad: bool = False) -> None:
-        """One line over the screen, for a few seconds."""
-        to_a_room = self.store.ui.presenting or self.modes.current(self.store.ui).for_audience
-        text, timeout = (public_text(text), TOAST_S_PRESENTING) if to_a_room else (text, TOAST_S)
+        """Show a toast for a few seconds. `bad` marks it as an error."""
+        has_audience = self.store.ui.presenting or self.modes.current(self.store.ui).for_audience
+        timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
+        if has_audience:
+            text = public_text(text)
         self.notify(legible(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, what: str, *arguments: object) -> None:
-        """Something over the screen."""
+        """Open the palette, the help, the theme picker or a mode's overlay, or suspend to the shell."""
         match what:
             case "palette":
                 self.action_command_palette()
@@ -344,12 +346,12 @@ class FaultlineApp(App[None]):
                 self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
                 self._request_frame_at_once()
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
-        """In the background; what it raises of ours is said."""
+    def begin(self, work: Coroutine[Any, Any, None], name: str) -> None:
+        """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 
         async def guarded() -> None:
             try:
-                await deed
+                await work
             except FaultlineError as error:
                 self.say(str(error), bad=True)
 
@@ -364,16 +366,16 @@ class FaultlineApp(App[None]):
         self._copying.copy(what)
 
     def row_panes(self, name: str = "") -> list[RowPane]:
-        """Those that can be seen on the uppermost screen, or the one of that name."""
+        """Return the visible panes of the top screen, optionally only the one called `name`."""
         panes = self.screen.panes if isinstance(self.screen, CompleteFrames) else ()
         return [pane for pane in panes if name in ("", pane.pane) and pane.display and pane.region.area]
 
     def leave(self) -> None:
-        """The person has seen enough: asked first where something ends with it."""
+        """Quit, after confirmation if that would stop a lab or a run."""
         self._leaving.begin()
 
     def action_help_quit(self) -> None:
-        """ctrl+c, everywhere."""
+        """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""
         if not self._copying.take_selected():
             self.leave()
 

@@ -1,7 +1,8 @@
-"""Kinds of values on a command line, as people type them: the readers are those of the operators' grammar.
+"""Click parameter types for durations, ranges and rates, parsed with the same rules as lab commands.
 
-Law 1: what click itself takes keeps its meaning; only what it would refuse is read here.
-Law 2: what could mean two things is refused with both spellings.
+Invariants:
+- A value that click accepts keeps its meaning. These types only add spellings.
+- An ambiguous value is rejected, and the error shows an unambiguous spelling of each reading.
 """
 
 from __future__ import annotations
@@ -19,13 +20,13 @@ from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 
 def _spellings_hint(text: str) -> str:
-    """Law 2."""
+    """Return an error suffix with the unambiguous spellings of `text`, or "" if it is not ambiguous."""
     ways = both_readings(text)
     return f" (write {' or '.join(ways)})" if ways else ""
 
 
 class Duration(click.ParamType[Micros]):
-    """`10s`, `500ms`, or a plain number of seconds; microseconds inside."""
+    """A duration such as `10s`, `500ms` or a plain number of seconds, converted to microseconds."""
 
     name = "duration"
 
@@ -43,7 +44,7 @@ class Duration(click.ParamType[Micros]):
 
 
 class NumberRange(click.ParamType[tuple[int, int]]):
-    """`0..99`, `0-99`: both included; or one number. At most `most` of them."""
+    """An inclusive range such as `0..99` or `0-99`, or a single number. It may span at most `most` numbers."""
 
     name = "range"
 
@@ -63,7 +64,7 @@ class NumberRange(click.ParamType[tuple[int, int]]):
 
 
 class DecimalNumber(click.FloatRange):
-    """A number, also with a decimal comma."""
+    """A finite number, written with a decimal point or a decimal comma."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         number = float(super().convert(self._number(value, param, ctx), param, ctx))
@@ -72,7 +73,7 @@ class DecimalNumber(click.FloatRange):
         return number
 
     def _number(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
-        """Law 1: "1e3" is click's own."""
+        """Parse `value`, or return it unchanged for click to parse, as with "1e3"."""
         read = self._read(str(value))
         if read is None and _spellings_hint(str(value)):
             self.fail(f"{value!r} is ambiguous{_spellings_hint(str(value))}", param, ctx)
@@ -90,5 +91,5 @@ class OperationsPerSecond(DecimalNumber):
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:
-    """One of `known`, where it is written a little differently; else the text, for whoever refuses it."""
+    """Return the name in `known` that `text` is a variant spelling of, or `text` for the caller to reject."""
     return named(text, known) or text

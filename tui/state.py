@@ -13,18 +13,21 @@ from msgspec.structs import replace
 
 HOME_SCREEN = "live"
 
-# One span: text and the *name* of a style ("leader", "side.a", "phi.7", "dim"); one row: spans. Hashable, so a row is its own key.
+# A span is text and the name of a style ("leader", "side.a", "phi.7", "dim"). Rows are hashable cache keys.
 Span = tuple[str, str]
 Row = tuple[Span, ...]
 
-# Lines that the command line remembers: an afternoon's worth.
+# The length of the command history.
 HISTORY_MAX = 200
-# Keys that a room is shown.
+# The number of recent keys shown in presentation mode.
 PRESSED_MAX = 3
 
 
 class PreviewLine(NamedTuple):
-    """A line below a prompt. Cautions and warnings are highlighted; a warning in the first line is never truncated to fit the others."""
+    """A line below a prompt.
+
+    Cautions and warnings are highlighted. A warning in the first line is never truncated to fit the other lines.
+    """
 
     text: str
     tone: Literal["hint", "caution", "warning"] = "hint"
@@ -36,7 +39,10 @@ def hints(*texts: str) -> tuple[PreviewLine, ...]:
 
 
 class StatusText(msgspec.Struct, frozen=True):
-    """A message in the status row. `short` replaces `text` in a narrow terminal; `failed` highlights it. It is false if it is empty."""
+    """A message in the status row, which is falsy if empty.
+
+    `short` replaces `text` in a narrow terminal, and `failed` highlights it.
+    """
 
     text: str = ""
     short: str = ""
@@ -55,11 +61,13 @@ class StatusText(msgspec.Struct, frozen=True):
 
 
 class Prompt(msgspec.Struct, frozen=True):
-    """A question at the bottom of the screen (duration, sides of a cut, command line).
+    """An input prompt at the bottom of the screen, such as the command line or the duration of a pause.
 
-    `verb` selects the handler in `Controller.prompts`. "/" and verbs that end in ":" are lines to be edited.
-    `preview`: what would happen, or what could stand next. `at`: the caret's place in `value`; -1: behind its end.
-    `recalled`: how far back among the lines given before this one was taken; 0: it is being written.
+    Attributes:
+        verb: Selects the handler in `Controller.prompts`. "/" and verbs that end in ":" take a line of text.
+        preview: The effect of the current input, or its possible completions.
+        at: The caret's index in `value`, or -1 for the end.
+        recalled: How many entries back in the history the line came from, or 0 for a new line.
     """
 
     verb: str

@@ -1,6 +1,6 @@
 """`Action`: the declaration of a key, from which the footer, the help and the command palette are derived.
 
-Invariant: an observer has no key that sends a command, and a disarmed keyboard has no key that does harm.
+Invariant: an observer has no key that sends a command, and a disarmed keyboard has no key that injects a fault.
 """
 
 from __future__ import annotations
@@ -12,14 +12,14 @@ import msgspec
 from cluster.commands import BY_NAME, verb_at
 from tui.state import UiState
 
-# The harmless: they stay when the keyboard is disarmed.
+# The danger level of actions that remain available while the keyboard is disarmed.
 SAFE = "none"
 # The group of the actions that open a screen. Such an action has the name of its screen.
 TAB_GROUP = "screens"
 
 
 class Action(msgspec.Struct, frozen=True, kw_only=True):
-    """One thing that a key does.
+    """A key binding, with its label, help text and permissions.
 
     Attributes:
         name: Unique among all modes.
@@ -58,7 +58,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def key_with_label(self) -> str:
-        """The key with its word: `p Partition`, `pgup Page up`."""
+        """The key followed by its label: `p Partition`, `pgup Page up`."""
         return f"{self.shown.split()[0]} {self.label}"
 
     @property
@@ -67,13 +67,13 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def danger(self) -> str:
-        """Of the most dangerous verb that can come of it."""
+        """The danger level of the most dangerous command that the action can send."""
         if self.risk:
             return self.risk
         return BY_NAME[self.verb].danger if self.verb in BY_NAME else SAFE
 
     def allowed(self, ui: UiState) -> bool:
-        """Whether this keyboard may do it now (law 1)."""
+        """Return whether the user's role and the armed state permit the action."""
         if self.who == "replay":
             return ui.mode == "REPLAY"
         if self.who == "observer":
@@ -85,7 +85,7 @@ class Action(msgspec.Struct, frozen=True, kw_only=True):
         return True
 
     def offered(self, ui: UiState, scopes: Container[str]) -> bool:
-        """Whether the key exists at all for this seat: a disarmed key is shown grey, an observer's is not shown."""
+        """Return whether the action is listed. A disarmed key is shown grey; a key that the role lacks is hidden."""
         if self.scope not in scopes:
             return False
         return self.allowed(ui) or self.who == "runner" or (self.who == "operator" and not ui.observer)

@@ -1,4 +1,4 @@
-"""Actions found by their names: the lines of the command palette."""
+"""The provider that lists and searches actions in Textual's command palette."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.shell.store import Store
 
 
 class HasKeyboard(Protocol):
-    """The app, as far as the palette needs it."""
+    """The parts of the app that the palette uses."""
 
     store: Store
     modes: ModeSet
@@ -23,7 +23,7 @@ class HasKeyboard(Protocol):
 
 
 class Actions(Provider):
-    """Every action of the table of keys that this seat has."""
+    """Provides every action that is available to the user on the current screen."""
 
     def _offered_actions(self) -> Iterable[tuple[Action, Callable[[], None]]]:
         app = cast("HasKeyboard", self.app)
@@ -34,15 +34,15 @@ class Actions(Provider):
         )
 
     async def discover(self) -> Hits:
-        for action, deed in self._offered_actions():
-            yield DiscoveryHit(_title_of_action(action), deed, help=action.help)
+        for action, run in self._offered_actions():
+            yield DiscoveryHit(_title_of_action(action), run, help=action.help)
 
     async def search(self, query: str) -> Hits:
         matcher = self.matcher(query)
-        for action, deed in self._offered_actions():
+        for action, run in self._offered_actions():
             score = max(matcher.match(_title_of_action(action)), 0.7 * matcher.match(action.help))
             if score > 0:
-                yield Hit(score, matcher.highlight(_title_of_action(action)), deed, help=action.help)
+                yield Hit(score, matcher.highlight(_title_of_action(action)), run, help=action.help)
 
 
 def _title_of_action(action: Action) -> str:

@@ -1,7 +1,8 @@
-"""What a person has settled for good, and where each value comes from.
+"""Loads the user's settings, records the source of each value, and saves choices made in the dashboard.
 
-Law 1: an option, the environment, `config.toml`, what was chosen last, the default: the first that has a say.
-Law 2: a wrong line costs itself, never the start: it is told with its place and with what was expected.
+Precedence, highest first: command-line option, environment variable, `config.toml`, saved choice, default.
+
+Invariant: an invalid line never prevents startup. It is skipped and reported with its location and the expected value.
 """
 
 from __future__ import annotations
@@ -29,13 +30,13 @@ CHOICES_NAME = "choices.json"
 COMPLAINTS_MAX = 20
 OSC52 = "osc52"
 AUTO = "auto"
-# Among the choices: a command was given once; the lines that were given at command lines, the newest last.
+# Keys in the choices file: whether the user has ever sent a command, and the command history, oldest first.
 GAVE_A_COMMAND = "begun"
 LINES = "lines"
 
 
 class Setting(NamedTuple):
-    """`read(text)`: the value as it is used; raises `UsageError` or returns "" for none."""
+    """A setting. `read` normalizes a value, and raises `UsageError` or returns "" if the value is invalid."""
 
     default: str
     expected: str
@@ -50,19 +51,30 @@ def _one_of(*values: str) -> Setting:
 
 SETTINGS = {
     "theme": Setting(AUTO, f'"{AUTO}" or a theme name (press T to list them)', lambda text: _theme_named(text)),
-    "signs": _one_of("unicode", "ascii"),
+    "glyphs": _one_of("unicode", "ascii"),
     "motion": _one_of("full", "reduced"),
-    "leave": _one_of("ask", "at-once"),
+    "quit": _one_of("ask", "at-once"),
     "mouse": _one_of("on", "off"),
     "title": _one_of("on", "off"),
     "clipboard": Setting(
         clipboard_command() or OSC52, f'"{OSC52}" or a command that reads standard input, such as "wl-copy"', str.strip
     ),
 }
+# Released names of settings, accepted wherever the current name is. Within one source, the current name wins.
+ALIASES = {"signs": "glyphs", "leave": "quit"}
+
+
+def _resolve_alias(name: str) -> str:
+    return ALIASES.get(name, name)
+
+
+def _spellings(name: str) -> list[str]:
+    """Return the aliases of a setting and then its name, so that the name is applied last."""
+    return [*(alias for alias, target in ALIASES.items() if target == name), name]
 
 
 def _theme_named(text: str) -> str:
-    from textual.theme import BUILTIN_THEMES  # with half of Textual: other settings are read before it is there
+    from textual.theme import BUILTIN_THEMES  # a slow import, which reading the other settings must not trigger
 
     from tui.widgets.themes import THEMES, theme_named
 
@@ -70,7 +82,12 @@ def _theme_named(text: str) -> str:
 
 
 class Value(msgspec.Struct, frozen=True):
-    """`source`: where it is from, in words; `chosen`: nobody has settled it, so that a choice may replace it."""
+    """The effective value of a setting.
+
+    Attributes:
+        source: Where the value came from, for display.
+        chosen: Whether it is a default or a saved choice, which a new choice in the dashboard may replace.
+    """
 
     text: str
     source: str
@@ -78,8 +95,13 @@ class Value(msgspec.Struct, frozen=True):
 
 
 class Config(msgspec.Struct, frozen=True):
-    """`config.of("leave")`. `complaints`: lines that could not be used. `newcomer`: no command of this person is known.
-    `lines`: what was given at command lines before."""
+    """The effective settings and the state saved by earlier sessions.
+
+    Attributes:
+        complaints: Warnings about settings that were ignored.
+        newcomer: Whether the user has never sent a command.
+        lines: The command history, oldest first.
+    """
 
     values: dict[str, Value] = {}
     complaints: tuple[str, ...] = ()
@@ -87,6 +109,8 @@ class Config(msgspec.Struct, frozen=True):
     lines: tuple[str, ...] = ()
 
     def of(self, name: str) -> str:
+        """Return the value of a setting."""
+        name = _resolve_alias(name)
         return self.values[name].text if name in self.values else SETTINGS[name].default
 
 
@@ -97,22 +121,30 @@ def merged_config(
     home: Path | None,
     names: Collection[str] = tuple(SETTINGS),
 ) -> Config:
-    """`options`: as given at the command line, "" for none, checked by whoever uses them. `home`: where choices are kept."""
-    settled, complaints = _settings_from_file(file, names) if file is not None else ({}, [])
+    """Load the settings in `names` from all sources.
+
+    `options` holds command-line values, or "" for those not given; the caller validates them. `home` is the directory
+    of the choices file.
+    """
+    names = [_resolve_alias(name) for name in names]
+    options = {_resolve_alias(name): text for name, text in options.items()}
+    from_file, complaints = _settings_from_file(file, names) if file is not None else ({}, [])
     kept = _saved_choices(home)
     values = {}
     for name in names:
         setting = SETTINGS[name]
         values[name] = Value(setting.default, "default", chosen=True)
-        if chosen := _accepted_value(setting, kept.get(name)):
-            values[name] = Value(chosen, "last choice", chosen=True)
-        if name in settled:
-            values[name] = settled[name]
-        variable = f"FAULTLINE_{name.upper()}"
-        if given := environment.get(variable, ""):
-            if said := _accepted_value(setting, given):
-                values[name] = Value(said, variable, chosen=False)
-            else:
+        for key in _spellings(name):
+            if chosen := _accepted_value(setting, kept.get(key)):
+                values[name] = Value(chosen, "last choice", chosen=True)
+        for key in _spellings(name):
+            values[name] = from_file.get(key, values[name])
+        for key in _spellings(name):
+            variable = f"FAULTLINE_{key.upper()}"
+            given = environment.get(variable, "")
+            if given and (accepted := _accepted_value(setting, given)):
+                values[name] = Value(accepted, variable, chosen=False)
+            elif given:
                 complaints.append(f"{variable}={given}: expected {setting.expected}")
         if options.get(name):
             values[name] = Value(options[name], "option", chosen=False)
@@ -130,12 +162,13 @@ def _accepted_value(setting: Setting, value: object) -> str:
         return ""
 
 
-# ---- the file -----------------------------------------------------------------------------------------------------
+# ---- config.toml --------------------------------------------------------------------------------------------------
 
 
 def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, Value], list[str]]:
+    """Return the valid values of `names`, keyed as they are spelled in the file, and the warnings."""
     try:
-        if not path.is_file():  # a pipe would never end
+        if not path.is_file():  # reading a FIFO could block forever
             return {}, [f"{path} is not a regular file; ignoring it"] if path.exists() else []
         lines = read_text(str(path), SETTINGS_BYTES_MAX).splitlines()
     except UsageError as error:
@@ -144,27 +177,26 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, V
         return {}, [f"{path}: {error.strerror}"]
     document, complaints = _parse_without_bad_lines(lines, path)
     values: dict[str, Value] = {}
-    for name, value in document.items():
+    for key, value in document.items():
+        name = _resolve_alias(key)
         if name not in SETTINGS and len(complaints) >= COMPLAINTS_MAX:
             continue
-        place = f"{path}:{_line_of(name, lines)}"
+        place = f"{path}:{_line_of(key, lines)}"
         if name not in SETTINGS:
             complaints.append(
-                f"{place}: unknown setting {name!r}{did_you_mean(name, SETTINGS)} (choose from {', '.join(SETTINGS)})"
+                f"{place}: unknown setting {key!r}{did_you_mean(key, SETTINGS)} (choose from {', '.join(SETTINGS)})"
             )
         elif name not in names:
             continue
         elif text := _accepted_value(SETTINGS[name], value):
-            values[name] = Value(text, place, chosen=False)
+            values[key] = Value(text, place, chosen=False)
         else:
-            complaints.append(
-                f"{place}: {name} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}"
-            )
+            complaints.append(f"{place}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}")
     return values, complaints
 
 
 def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, object], list[str]]:
-    """The document without the lines that are none, and a word on each of these."""
+    """Parse TOML, skipping lines with syntax errors. Return the document and a warning for each skipped line."""
     complaints: list[str] = []
     lines = [*lines]
     while True:
@@ -187,11 +219,11 @@ def _line_of(name: str, lines: list[str]) -> int:
     return next((number for number, line in enumerate(lines, 1) if begins.match(line)), 1)
 
 
-# ---- what was chosen last -----------------------------------------------------------------------------------------
+# ---- saved choices ------------------------------------------------------------------------------------------------
 
 
 def _saved_choices(home: Path | None) -> dict[str, object]:
-    """Nobody writes this file by hand: one that cannot be read is none."""
+    """Read the choices file. Users do not edit it, so an unreadable file is silently treated as empty."""
     try:
         return read_json(home / CHOICES_NAME, dict[str, object], STATE_BYTES_MAX) if home is not None else {}
     except (OSError, UsageError):
@@ -199,7 +231,7 @@ def _saved_choices(home: Path | None) -> dict[str, object]:
 
 
 def choose(config: Config, home: Path | None, name: str, value: str) -> str:
-    """Keep a choice for the next time, unless somebody has settled it. Returns what the person is told."""
+    """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
     now = config.values.get(name)
     if now is not None and not now.chosen:
         source = "the command line" if now.source == "option" else now.source
@@ -207,20 +239,20 @@ def choose(config: Config, home: Path | None, name: str, value: str) -> str:
     if home is None:
         return f"{name} {value} (this session only)"
     try:
-        _keep(home, name, value)
+        _save_choice(home, name, value)
     except OSError as error:
         return f"{name} {value} (this session only: {home / CHOICES_NAME}: {error.strerror})"
     return f"{name} {value} (saved)"
 
 
 def keep_lines(home: Path | None, before: Sequence[str], lines: Sequence[str]) -> None:
-    """So that ↑ finds them the next time. Where they cannot be kept nobody misses them now."""
+    """Save the command history if it differs from `before`. Write errors are ignored."""
     if home is not None and tuple(lines) != tuple(before):
         with suppress(OSError):
-            _keep(home, LINES, list(lines))
+            _save_choice(home, LINES, list(lines))
 
 
-def _keep(home: Path, name: str, value: str | list[str]) -> None:
+def _save_choice(home: Path, name: str, value: str | list[str]) -> None:
     path = home / CHOICES_NAME
     unfinished = path.with_suffix(".part")
     unfinished.write_text(json.dumps({**_saved_choices(home), name: value}), encoding="utf-8")

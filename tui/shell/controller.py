@@ -24,7 +24,7 @@ _C = TypeVar("_C", bound="Controller")
 
 
 class Click(NamedTuple):
-    """A mouse click in a pane. `text` is the clicked row, `line` counts the frame, and `times` is 2 for a double click."""
+    """A mouse click in a pane. `text` is the clicked row, `line` counts the frame, and `times` is the click count."""
 
     pane: str
     text: str

@@ -34,9 +34,10 @@ class Copying:
         self._clipboard = clipboard
         self._selected = ""
 
-    # ---- what is asked for ------------------------------------------------------------------------------------------
+    # ---- copy commands ----------------------------------------------------------------------------------------------
 
     def copy(self, what: str) -> None:
+        """Copy the "screen", the focused "pane" or the selected "row"."""
         panes = {pane.pane: pane for pane in self._dashboard.row_panes()}
         chosen = panes.get(self._dashboard.pane())
         controller = self._dashboard.context.current
@@ -50,7 +51,7 @@ class Copying:
             case _:
                 self._clipboard.copy(controller.row_text())
 
-    # ---- what was dragged over --------------------------------------------------------------------------------------
+    # ---- mouse selection --------------------------------------------------------------------------------------------
 
     def select(self, text: str) -> None:
         self._selected = text
@@ -58,14 +59,14 @@ class Copying:
             self._dashboard.say(f"{describe_length(text)} selected: press ctrl+c to copy")
 
     def drop(self) -> None:
-        """Any other key or click: a selection is not remembered for longer than it is looked at."""
+        """Clear the mouse selection, for example because another key was pressed."""
         if self._selected:
             self._selected = ""
             for pane in self._dashboard.row_panes():
                 pane.deselect()
 
     def take_selected(self) -> bool:
-        """Whether there was something selected."""
+        """Copy and clear the mouse selection. Return whether there was one."""
         text = self._selected
         self.drop()
         if text:
@@ -74,14 +75,14 @@ class Copying:
 
 
 def pane_text(pane: RowPane) -> str:
-    """What stands in a pane, without its frame."""
+    """Return the text of a pane, without its frame."""
     rows = pane.text_rows()
     lines = [row[1:-1].rstrip() for row in rows[1:-1]] if pane.framed else [row.rstrip() for row in rows]
     return "\n".join(lines).strip("\n")
 
 
 def screen_text(panes: Iterable[RowPane]) -> str:
-    """All panes as they stand beside and below one another."""
+    """Return the text of all panes, laid out as on the screen."""
     placed: dict[int, list[tuple[int, str]]] = {}
     for pane in panes:
         for line, row in enumerate(pane.text_rows()[: pane.region.height]):

@@ -1,4 +1,4 @@
-"""What keys need of the dashboard: words to the person, commands to the cluster, and what the screen shows just now."""
+"""`Dashboard`: the interface through which controllers send commands, notify the user and inspect the screen."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 
 class Room(Protocol):
-    """What a pane has for its rows."""
+    """The width and height of a pane's content area."""
 
     @property
     def cells(self) -> int: ...
@@ -19,17 +19,18 @@ class Dashboard(Protocol):
     """Implemented by the app, and by tests."""
 
     def submit(self, text: str) -> None:
-        """Send a command; its answer will be heard."""
+        """Send a command. Its response arrives later as an event."""
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
         """Ask for confirmation of a command. The user must type `typed`, unless it is empty."""
 
-    def say(self, text: str, *, bad: bool = False) -> None: ...
+    def say(self, text: str, *, bad: bool = False) -> None:
+        """Show a toast. `bad` marks it as an error."""
 
     def bell(self) -> None: ...
 
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None:
-        """In the background; what it raises of ours is said."""
+    def begin(self, work: Coroutine[Any, Any, None], name: str, /) -> None:
+        """Run `work` in the background, and show a `FaultlineError` from it as a toast."""
 
     def open(self, what: str, *arguments: object) -> None:
         """Open "help", "palette", "shell", "themes" or a mode's overlay, whose constructor receives `arguments`."""
@@ -41,15 +42,16 @@ class Dashboard(Protocol):
         """Repaint soon, after a change outside the store."""
 
     def copy(self, what: str) -> None:
-        """ "row" | "pane" | "screen"."""
+        """Copy the selected "row", the focused "pane" or the "screen" to the clipboard."""
 
-    def leave(self) -> None: ...
+    def leave(self) -> None:
+        """Quit, after confirmation if that would stop a lab or a run."""
 
     def panes(self) -> int:
-        """How many panes the screen shown has."""
+        """Return the number of panes on the current screen."""
 
     def pane(self) -> str:
-        """The name of the chosen pane."""
+        """Return the name of the focused pane."""
 
     def row_panes(self, name: str) -> Sequence[Room]:
-        """The pane of that name, if it can be seen."""
+        """Return the pane called `name` if it is visible, otherwise an empty sequence."""

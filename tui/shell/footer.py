@@ -101,7 +101,7 @@ def _cells(keys: Sequence[_Key], separator: str) -> int:
 
 
 def pressed_rows(ui: UiState, width: int) -> list[Row]:
-    """One row, for a room that cannot see the keyboard: the last keys with their words, the newest last."""
+    """Return the row that shows an audience the most recent keys and their labels, oldest first."""
     spans: list[Span] = [(" keys", "dim")] if ui.pressed else []
     for pressed in ui.pressed:
         key, _, word = pressed.partition(" ")
@@ -110,12 +110,12 @@ def pressed_rows(ui: UiState, width: int) -> list[Row]:
 
 
 def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
-    """The question, with the caret where one types, and what would come of it, in `height` rows."""
+    """Lay out a prompt with its caret and its preview in `height` rows."""
     if prompt.choices:
         return _menu_rows(prompt, width, height)
-    label = f" {prompt.label}" + (" " if len(prompt.label) > 1 else "")  # ":" and "/" belong to what follows
+    label = f" {prompt.label}" + (" " if len(prompt.label) > 1 else "")  # no space after ":" and "/"
     line: list[Span] = [(label, "prompt")]
-    if prompt.is_line:  # a line that somebody types
+    if prompt.is_line:
         before, under, after = _around_caret(prompt, width - len(label) - 1)
         line += [(before, "prompt"), (under or " ", "prompt+caret"), (after, "prompt")]
     used = sum(len(text) for text, _ in line)
@@ -125,7 +125,7 @@ def prompt_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
 
 
 def _around_caret(prompt: Prompt, room: int) -> tuple[str, str, str]:
-    """What stands before, under and behind the caret, as much as fits, the caret always among it."""
+    """Return the text before, under and after the caret, scrolled so that the caret is within `room` cells."""
     first = max(0, prompt.caret - max(1, room) + 1)
     before = prompt.value[first : prompt.caret]
     if first and before:
@@ -134,7 +134,7 @@ def _around_caret(prompt: Prompt, room: int) -> tuple[str, str, str]:
 
 
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:
-    """Lay out a preview. Lines that do not fit share the last row, so that the third side of a partition is not lost."""
+    """Lay out a preview. Lines that do not fit share the last row, so that every side of a partition is shown."""
     if lines and lines[0].tone == "warning":
         lines = lines[: max(1, height + 1 - len(wrap(lines[0].text, max(8, width - 1))))]
     elif len(lines) > height > 0:

@@ -1,9 +1,10 @@
-"""One clock for the whole screen: changes ask for a frame, and frames come at most so often.
+"""`FrameClock`: coalesces repaint requests and limits the frame rate of the whole screen.
 
-Law 1: leading edge: the first change after a quiet spell is painted at once; those that follow wait for the next slot together.
-       A hand on the keyboard waits less: for what its key does to the screen, and for what its command does to the cluster.
-Law 2: while nobody looks (the terminal has lost its focus) frames come less often.
-Law 3: no change, no frame: an idle dashboard costs nothing.
+Invariants:
+- The first change after an idle period is painted immediately. Later changes share the next frame.
+- Key presses, and the cluster events that they cause, are painted at a higher rate than telemetry.
+- The rate drops while the terminal is unfocused.
+- Without a change there is no frame, so an idle dashboard uses no CPU time.
 """
 
 from __future__ import annotations
@@ -12,15 +13,15 @@ from collections.abc import Callable
 from typing import Protocol
 
 FPS = 12.0
-# When nothing but counters move: nobody reads twelve figures a second, and fifty nodes always have new ones.
+# When only counters change. In a large cluster they always do, and faster than anyone can read.
 FPS_COUNTING = 6.0
 FPS_UNFOCUSED = 5.0
-FPS_REDUCED = 4.0  # for whom motion is a burden
-# A key is answered sooner than telemetry: a hand makes few changes, and notices how late each comes.
+FPS_REDUCED = 4.0  # with motion = "reduced"
+# After a key press. Key presses are rare, and users notice their latency.
 FPS_HAND = 60.0
-# A key that is held: its repeats come closer together than any finger presses, and are seen as one motion, like everything that moves.
+# Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
 HELD_GAP_S = 0.06
-# So long after a key the supervisor's word on processes and faults is taken for the answer to it.
+# Process and fault events within this time of a key press count as its result.
 KEY_ANSWER_WINDOW_S = 1.0
 
 
@@ -29,14 +30,14 @@ class Cancellable(Protocol):
 
 
 class Timers(Protocol):
-    """What the clock needs of an event loop."""
+    """The parts of an event loop that the clock uses."""
 
     def time(self) -> float: ...
     def call_later(self, delay: float, callback: Callable[[], None], /) -> Cancellable: ...
 
 
 class FrameClock:
-    """`request()` after a change; `paint()` is called in the loop, never re-entrantly."""
+    """Schedules `paint` on the event loop after `request` is called. `paint` is never re-entered."""
 
     def __init__(self, paint: Callable[[], None], timers: Timers, fps: float = FPS) -> None:
         self._paint = paint
@@ -45,22 +46,22 @@ class FrameClock:
         self._period_s = 1.0 / fps
         self._last_s = self._last_key_s = float("-inf")
         self._due: Cancellable | None = None
-        self._due_counting = False  # what is due may wait for as long as counters may
+        self._due_counting = False  # whether the scheduled frame is only for counters
         self.frames = 0
 
     @property
     def due(self) -> bool:
-        """A frame is coming."""
+        """Whether a frame is scheduled."""
         return self._due is not None
 
     def focus(self, focused: bool) -> None:
-        """Whether somebody looks."""
+        """Adjust the frame rate when the terminal gains or loses focus."""
         self._period_s = 1.0 / (self._fps if focused else min(self._fps, FPS_UNFOCUSED))
         if focused:
             self.request()
 
     def request(self, *, by_hand: bool = False, counting: bool = False) -> None:
-        """Something changed; `by_hand`: because a key was pressed; `counting`: only by how much there is of something."""
+        """Schedule a frame. Set `by_hand` if a key press caused the change, and `counting` if only counters changed."""
         if by_hand:
             before_s = self._last_key_s
             self._last_key_s = self._timers.time()
@@ -70,7 +71,10 @@ class FrameClock:
             self._due_counting = counting
 
     def answer(self, *, news: bool = False) -> None:
-        """Something changed of the sort that keys bring about: painted as soon as a key, if one was pressed lately, or if it is `news`."""
+        """Schedule a frame for an event that a key may have caused.
+
+        It has the rate of a key press if a key was pressed recently or if `news` marks the event as urgent.
+        """
         if news or self._timers.time() - self._last_key_s <= KEY_ANSWER_WINDOW_S:
             self._schedule_frame(1.0 / FPS_HAND)
         else:
@@ -83,7 +87,7 @@ class FrameClock:
         self._due = self._timers.call_later(wait_s, self._paint_frame)
 
     def stop(self) -> None:
-        """No frame is due any more."""
+        """Cancel the scheduled frame."""
         if self._due is not None:
             self._due.cancel()
             self._due = None

@@ -1,6 +1,7 @@
 """Rows of the help screen: keys by topic, and a legend for each screen.
 
-Legends take their symbols from the panes' glyph tables and pass through the same ASCII translation, so they also hold with `--ascii`.
+Legends take their symbols from the panes' glyph tables and use the same ASCII translation, so they match the panes
+with `--ascii` too.
 """
 
 from __future__ import annotations

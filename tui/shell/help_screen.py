@@ -20,7 +20,10 @@ QUERY_MAX = 60
 
 
 class HelpScreen(Overlay):
-    """Typing searches, and tab switches between keys and legend. Dismissed with the selected entry's action, or with ""."""
+    """The help overlay. Typing searches, and tab switches between keys and legend.
+
+    It is dismissed with the selected entry's action, or with "".
+    """
 
     def __init__(self, sheet: ThemeStyles, painter: Painter, modes: ModeSet, ui: Callable[[], UiState]) -> None:
         super().__init__(sheet, painter)

@@ -190,5 +190,5 @@ ACTIONS = (
 
 
 def refusal(ui: UiState) -> str:
-    """Why this keyboard may not do what it was asked for."""
+    """Return the message that explains why an action is not allowed."""
     return "read-only: observers cannot send commands" if ui.observer else "keyboard disarmed: press ! to arm it"

@@ -1,7 +1,8 @@
-"""The one editor of all lines that are written at the bottom of the screen: commands, filters, texts.
+"""Line editing for every text prompt: caret movement, deletion, completion and history.
 
-Law 1: pure: what could stand in the line and what was given before come in with the key.
-Law 2: the caret is always within the line, and a line is bounded.
+Invariants:
+- Editing is pure. The caller passes the completions and the history with each key.
+- The caret is always within the line, and typed text cannot grow the line beyond `LINE_MAX`.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ def _word_after(value: str, at: int) -> int:
     return at + found.end() - 1 if found is not None else len(value)
 
 
-# key -> where the caret goes from its place in the line.
+# By key: a function from the line and the caret position to the new caret position.
 MOVES: dict[str, Callable[[str, int], int]] = {
     "left": lambda value, at: at - 1,
     "right": lambda value, at: at + 1,
@@ -36,7 +37,7 @@ MOVES: dict[str, Callable[[str, int], int]] = {
     "ctrl+left": _word_before,
     "ctrl+right": _word_after,
 }
-# key -> the move over what it erases.
+# By key: the movement in `MOVES` whose range the key deletes.
 ERASES = {
     "backspace": "left",
     "delete": "right",
@@ -50,9 +51,9 @@ ERASES = {
 def prompt_after_key(
     prompt: Prompt, key: str, character: str = "", *, offers: Sequence[str] = (), past: Sequence[str] = ()
 ) -> Prompt:
-    """The line after a key: its name as Textual has it, and what it writes (of a paste, the text).
+    """Return the prompt after a key press. `key` is Textual's key name, and `character` is the typed or pasted text.
 
-    `offers`: whole lines that begin with this one, for tab. `past`: lines given before, oldest first, for the arrows up and down.
+    `offers` are the complete lines that tab can expand to. `past` is the history for up and down, oldest first.
     """
     value = prompt.value
     at = prompt.caret
@@ -65,7 +66,7 @@ def prompt_after_key(
     if key in ERASES:
         first, last = sorted((at, min(max(0, MOVES[ERASES[key]](value, at)), len(value))))
         return _with_value(prompt, value[:first] + value[last:], first)
-    text = "".join(sign for sign in character if sign.isprintable())
+    text = "".join(char for char in character if char.isprintable())
     if not text or len(value) + len(text) > LINE_MAX:
         return prompt
     return _with_value(prompt, value[:at] + text + value[at:], at + len(text))
@@ -76,7 +77,7 @@ def _with_value(prompt: Prompt, value: str, at: int) -> Prompt:
 
 
 def _completed(prompt: Prompt, offers: Sequence[str]) -> Prompt:
-    """The only offer as a whole, or as much as all offers share."""
+    """Expand the line to the only completion, or to the common prefix of several."""
     if not offers:
         return prompt
     value = f"{offers[0]} " if len(offers) == 1 else max(_common_start(offers), prompt.value, key=len)
@@ -91,9 +92,9 @@ def _common_start(lines: Sequence[str]) -> str:
 
 
 def _line_from_history(prompt: Prompt, past: Sequence[str], by: int) -> Prompt:
-    """An earlier line, or a later one; after the latest comes an empty one."""
+    """Move `by` entries back in the history. Moving past the newest entry gives an empty line."""
     back = min(max(0, prompt.recalled + by), len(past))
-    if back == prompt.recalled:  # there is none: what is being written stays
+    if back == prompt.recalled:  # no further entry: keep the current text
         return prompt
     value = past[-back] if back else ""
     return replace(_with_value(prompt, value, len(value)), recalled=back)

@@ -1,8 +1,9 @@
-"""How often what is painted may change, however often there is news: reports of many nodes, and everything where motion is a burden.
+"""Limits how often a pane's content changes: matrices in large clusters, and all panes with reduced motion.
 
-Law 1: a cell that goes there and back flashes once: at four changes a second none flashes more than twice (WCAG 2.3.1 allows three).
-Law 2: what is held back is shown later, never left out: `behind` says that there is something.
-Law 3: whoever is there, whether the world stands, and what happened is shown at once: keys are about that.
+Invariants:
+- With reduced motion, a cell changes at most four times a second, which is two flashes (WCAG 2.3.1 allows three).
+- A throttled update is delayed, never dropped. `Motion.behind` signals that another frame is needed.
+- Changes to the set of nodes and to the frozen or closed state are shown immediately, because keys depend on them.
 """
 
 from __future__ import annotations
@@ -15,14 +16,14 @@ from tui.shell.mode_set import ModeSet
 
 FIGURES_S = 0.25
 CURVES_S = 1.0
-SLACK_S = 0.01  # timers come a little early or late, and a period must not be missed for it
+SLACK_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
 MATRICES_S = 0.5
 MANY_NODES = 20
 
 
 class Motion:
-    """`shown(pane, view)`: what the pane is painted from. `now()` in seconds."""
+    """The default throttle, which slows only the matrices of large clusters. `now` returns the time in seconds."""
 
     def __init__(self, now: Callable[[], float], modes: ModeSet) -> None:
         self._modes = modes
@@ -31,6 +32,7 @@ class Motion:
         self.behind = False
 
     def shown(self, pane: str, view: View) -> View:
+        """Return the view to paint `pane` from: `view`, or an earlier one while the pane is throttled."""
         period_s = self.period_s(pane, view)
         if not period_s:
             return view
@@ -45,18 +47,18 @@ class Motion:
         return last
 
     def period_s(self, pane: str, view: View) -> float:
-        """How long a pane stays as it is; 0: never."""
+        """Return the minimum time between updates of a pane, or 0 if it is not throttled."""
         many = pane in self._modes.matrices and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
         return MATRICES_S if many else 0.0
 
     def differ(self, last: View, view: View) -> bool:
-        """Law 3."""
-        told = isinstance(last, ClusterView) and isinstance(view, ClusterView) and last.log is not view.log
-        return told or _parts_shown_at_once(last) != _parts_shown_at_once(view)
+        """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
+        log_changed = isinstance(last, ClusterView) and isinstance(view, ClusterView) and last.log is not view.log
+        return log_changed or _parts_shown_at_once(last) != _parts_shown_at_once(view)
 
 
 class ReducedMotion(Motion):
-    """For whom motion is a burden: figures change four times a second at most, curves once, however many keys are pressed."""
+    """Updates metrics at most four times a second and charts once a second, even while keys are pressed."""
 
     def period_s(self, pane: str, view: View) -> float:
         return CURVES_S if pane in self._modes.curves else FIGURES_S
@@ -66,7 +68,7 @@ class ReducedMotion(Motion):
 
 
 def _parts_shown_at_once(view: View) -> tuple[object, ...]:
-    """Whoever is there, and whether the world stands."""
+    """Return the parts of a view that are never throttled."""
     if isinstance(view, ClusterView):
         return tuple(view.nodes), view.frozen, view.closed
     return view.urgent_parts()

@@ -1,4 +1,4 @@
-"""What a click means: the pane and the node or row under it, or the key that is written there."""
+"""Routes mouse clicks to the key row or to the current mode."""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
-"""What lies over a screen and goes again: scrollable overlays, and the question before something grave.
+"""Modal screens: the base class of scrollable overlays, and the confirmation dialog of destructive commands.
 
-Law 1: what is below goes on living and being painted.
-Law 2: the way back is Esc, and a grave question stands on "Cancel". It names its keys, and says so to any other.
+Invariants:
+- The screen below keeps updating.
+- Escape always closes a modal screen.
+- The confirmation dialog never defaults to confirming. It shows its keys, and answers an unknown key with a hint.
 """
 
 from __future__ import annotations
@@ -25,26 +27,30 @@ from tui.widgets.drawing.spans import text_of
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-KEYS_WITHOUT_A_SIGN = ("tab", "shift+tab", "left", "right")  # that screens know, and a pane above them may let through
-ROWS_MAX = 400  # the longest text that can be scrolled through
+# The non-printable keys that an overlay may forward to the screen below.
+KEYS_WITHOUT_A_SIGN = ("tab", "shift+tab", "left", "right")
+ROWS_MAX = 400  # the longest scrollable text
 
 
 class Overlay(CompleteFrames, ModalScreen[str]):
-    """A pane over the screen that can be scrolled; what it shows is its subclass's."""
+    """A scrollable pane over the current screen. Subclasses implement `text`.
+
+    With `LETS_KEYS_THROUGH`, a key that the overlay does not use closes it and goes to the screen below.
+    """
 
     AUTO_FOCUS = None
     TITLE_TEXT = ""
     LETS_KEYS_THROUGH = False
 
     class Turned(Message):
-        """It was scrolled, or shows another node: it wants rows. `by`: nodes on (negative: back)."""
+        """The overlay needs repainting. A nonzero `by` asks for the item that many places further."""
 
         def __init__(self, by: int = 0) -> None:
             super().__init__()
             self.by = by
 
     class Copied(Message):
-        """All of its text is wanted elsewhere."""
+        """The user asked to copy the overlay's text."""
 
         def __init__(self, text: str) -> None:
             super().__init__()
@@ -55,33 +61,33 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self._sheet = sheet
         self._painter = painter
         self._top = 0
-        self._whole: str | None = None  # until its first picture
+        self._whole: str | None = None  # the full text; None until the first frame
         self._is_copy_wanted = False
 
     def compose(self) -> ComposeResult:
         yield RowPane("overlay", self._sheet, framed=True)
 
     def restyle(self, sheet: ThemeStyles) -> None:
-        """Another theme."""
+        """Apply a new theme."""
         self._sheet = sheet
         self.query_one(RowPane).restyle(sheet)
 
     def text(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """All rows, however many."""
+        """Return all rows, including those that are scrolled out of view."""
         raise NotImplementedError
 
     def head(self, ui: UiState) -> Row:
         return ((self.TITLE_TEXT, "title"),)
 
     def foot(self, below: int) -> Row:
-        """`below`: so many rows are not shown yet."""
+        """Return the key hints for the bottom border. `below` is the number of rows below the visible ones."""
         back: Row = (("esc ", "key"), ("back", "dim"))
         if not self._top and below <= 0:
             return back
         return (("↑↓ ", "key"), (f"{below} more below   " if below > 0 else "end   ", "dim"), *back)
 
     def repaint(self, view: View, ui: UiState) -> int:
-        """Rows from where it was scrolled to; returns how many lines changed."""
+        """Paint the rows at the current scroll position. Return the number of changed lines."""
         if not self.is_mounted:
             return 0
         pane = self.query_one(RowPane)
@@ -103,7 +109,8 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             self.post_message(self.Copied(self._whole))
 
     def on_key(self, event: events.Key) -> None:
-        # Subclasses override `turns`, not this: Textual calls the `on_key` of every class along the line, and would close twice.
+        # Textual calls the `on_key` of every class in the MRO, so an override would close the overlay twice.
+        # Subclasses override `closes` and `turns` instead.
         if event.key in ("escape", "q", *self.closes()):
             event.stop()
             self.dismiss()
@@ -131,15 +138,15 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             self.post_message(self.Turned())
         elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in KEYS_WITHOUT_A_SIGN):
             event.stop()
-            self.dismiss()  # what it asks is asked on the screen below
+            self.dismiss()  # the key may open a prompt on the screen below
             self.app.post_message(ModeScreen.Pressed(event.key, event.character or ""))
 
     def closes(self) -> tuple[str, ...]:
-        """Keys besides Esc that close it: the one that opened it."""
+        """Return further keys that close the overlay, usually the one that opened it."""
         return ()
 
     def turns(self) -> dict[str, int]:
-        """Keys that go to another node, and how many places on."""
+        """Return the keys that switch to another item, each with its offset."""
         return {}
 
     def on_row_pane_wheeled(self, message: RowPane.Wheeled) -> None:
@@ -149,7 +156,10 @@ class Overlay(CompleteFrames, ModalScreen[str]):
 
 
 def taken_by_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
-    """Whoever types `?disk` means the list, also when the `d` was on its way to the screen below before the list was there."""
+    """Redirect a key to `top` if it is an overlay, and return whether it was.
+
+    When the user types `?disk` quickly, the `d` can reach the screen below before the help has opened.
+    """
     if not isinstance(top, Overlay):
         return False
     top.call_later(top.on_key, events.Key(pressed.key, pressed.character or None))
@@ -157,7 +167,7 @@ def taken_by_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
 
 
 class ConfirmScreen(ModalScreen[bool]):
-    """The computed consequence of a command, and whether it is meant. `typed`: what must be written out first."""
+    """Shows the consequence of a command and asks for confirmation. If `typed` is set, the user must type it."""
 
     AUTO_FOCUS = None
 
@@ -185,7 +195,7 @@ class ConfirmScreen(ModalScreen[bool]):
             yield Static("", id="other", markup=False)
 
     def on_mount(self) -> None:
-        # With nothing to write, "Cancel" has the focus; with something, the line has, and Enter there means nothing until it is right.
+        # Enter must not confirm by accident: it either presses Cancel or is ignored until the input matches.
         self.query_one("#line" if self._typed else "#cancel").focus()
 
     def on_input_changed(self, event: Input.Changed) -> None:

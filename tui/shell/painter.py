@@ -1,8 +1,10 @@
-"""From a pane's name to its rows: the selector of that name, asked only while the pane can be seen.
+"""`Painter`: computes the rows of a pane by calling its selector.
 
-Law 1: a selector is the pure function `rows(view, ui, width, height)` of the module that `Mode.panes` names;
-       the same arguments are never asked twice in a row.
-Law 2: a selector that fails costs one line in its own pane and one complaint; the rest of the screen lives on.
+A selector is the pure function `rows(view, ui, width, height)` of the module that `Mode.panes` names.
+
+Invariants:
+- A selector is never called twice in a row with the same arguments.
+- A selector that raises shows one error line in its own pane and is reported once. Other panes are unaffected.
 """
 
 from __future__ import annotations
@@ -23,14 +25,14 @@ COMPLAINTS_MAX = 20
 
 
 class Pane(msgspec.Struct, frozen=True):
-    """`name` is the widget's id and its key in `Mode.panes`; `title` stands in the frame."""
+    """The declaration of a pane. `name` is the widget's id and its key in `Mode.panes`; `title` labels the frame."""
 
     name: str
     title: str
 
 
 class Painter:
-    """Rows of panes, with the complaints of those that failed. `motion`: how often they may change."""
+    """Calls and memoizes selectors, and collects the tracebacks of failed ones in `complaints`."""
 
     def __init__(
         self, modes: ModeSet, selectors: dict[str, Selector] | None = None, motion: Motion | None = None
@@ -42,30 +44,28 @@ class Painter:
         self.complaints: dict[str, str] = {}
 
     def rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
-        """The rows of one pane, at most `height` of them."""
+        """Return at most `height` rows for the pane called `name`."""
         if not name or width <= 0 or height <= 0:
             return []
         if self._motion is not None:
             view = self._motion.shown(name, view)
-        asked = (view, ui, width, height)
-        known = self._last.get(name)
-        if known is not None and known[0][0] is view and known[0][1] is ui and known[0][2:] == asked[2:]:
-            return known[1]
-        rows = self._ask(name, asked)
-        self._last[name] = (asked, rows)
+        arguments = (view, ui, width, height)
+        if name in self._last:
+            (last_view, last_ui, *last_size), rows = self._last[name]
+            if last_view is view and last_ui is ui and last_size == [width, height]:
+                return rows
+        rows = self._call_selector(name, *arguments)
+        self._last[name] = (arguments, rows)
         return rows
 
-    def _ask(self, name: str, asked: tuple[View, UiState, int, int]) -> list[Row]:
+    def _call_selector(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         try:
             if name not in self._selectors:
                 self._selectors[name] = self.modes.load_selector(name)
-            view, ui, *size = asked
-            return list(
-                self._selectors[name](
-                    public(view) if ui.presenting and isinstance(view, ClusterView) else view, ui, *size
-                )
-            )
-        except Exception as error:  # noqa: BLE001 - law 2: whatever a selector does, the cluster and the screen go on
+            if ui.presenting and isinstance(view, ClusterView):
+                view = public(view)
+            return list(self._selectors[name](view, ui, width, height))
+        except Exception as error:  # noqa: BLE001 - a bug in one pane must not stop the dashboard or the cluster
             if name not in self.complaints and len(self.complaints) < COMPLAINTS_MAX:
                 self.complaints[name] = "".join(traceback.format_exception(error))
-            return [((f" {name} cannot be drawn: {type(error).__name__}: {error}"[: asked[2]], "bad"),)]
+            return [((f" {name} cannot be drawn: {type(error).__name__}: {error}"[:width], "bad"),)]

@@ -1,7 +1,4 @@
-"""What a lab says of the machine and its user, left out: for a screen that a whole room looks at.
-
-Law 1: what happened stays; only PIDs, users and folders go.
-"""
+"""Redacts PIDs, user names and directories for presentation mode. The events themselves stay visible."""
 
 from __future__ import annotations
 
@@ -15,7 +12,7 @@ _FOLDERS = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
 
 
 def public(view: ClusterView) -> ClusterView:
-    """The same lab, told by nobody in particular."""
+    """Return `view` without PIDs and user names."""
     return replace(
         view,
         nodes={name: replace(node, pid=0) for name, node in view.nodes.items()},
@@ -30,5 +27,5 @@ def _public_line(line: LogLine) -> LogLine:
 
 
 def public_text(text: str) -> str:
-    """`copied into /home/user/copied.txt` -> `copied into copied.txt`."""
+    """Strip the directories from paths: `saved to /home/user/copied.txt` becomes `saved to copied.txt`."""
     return _FOLDERS.sub("", text)

@@ -1,6 +1,6 @@
-"""Questions at the bottom of the screen that several screens ask: a line of commands, a filter, for how long.
+"""The prompts that several modes share: the command line, the filter and the pause duration.
 
-Law 1: whoever asks says what may stand in the answer and what becomes of it; how it is written is the same everywhere.
+The mode supplies the completions and acts on the result. Editing works the same in every mode.
 """
 
 from __future__ import annotations
@@ -15,19 +15,20 @@ from tui.shell.dashboard import Dashboard
 from tui.shell.store import Store
 from tui.state import PreviewLine, Prompt, hints
 
-# What a key does to an open prompt: (prompt, key, the character it writes). Escape is everybody's (`tui.shell.keyboard`).
+# Handles a key in an open prompt: (prompt, key name, typed character). `tui.shell.keyboard` handles escape itself.
 PromptHandler = Callable[[Prompt, str, str], None]
 
 FILTER_HINT = "Filter events and nodes by text. enter applies, esc clears."
 
-# What the screen does itself, whatever it shows.
+# Commands that the shell runs itself, in every mode.
 OWN_WORDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")
 
 
 class CommandLine:
-    """A line of commands: completed, explained while it is written, and remembered when it is given.
+    """A command prompt with completion, a live preview and history.
 
-    `offers(text)`: whole lines that begin with it. `explained(text)`: what could stand next, and what would come of it as it stands.
+    `offers(text)` returns the complete lines that start with `text`, `explained(text)` returns the preview, and
+    `give(line)` runs the command.
     """
 
     def __init__(
@@ -53,7 +54,7 @@ class CommandLine:
         self._show(Prompt(self._verb, "", text))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
-        """A key in it."""
+        """Handle a key in the open prompt."""
         if key == "enter":
             self._store.act(r.PromptClosed())
             self._execute_line(prompt.value.strip())
@@ -68,7 +69,7 @@ class CommandLine:
         self._store.act(r.PromptOpened(replace(prompt, label=self._label(), preview=self._explained(prompt.value))))
 
     def _execute_line(self, line: str) -> None:
-        """A whole line: what other command lines call leaving and help is understood here, too."""
+        """Run a shell command such as `quit` or `help`, or pass the line to the mode."""
         if line in ("q", "quit", "exit"):
             self._dashboard.leave()
         elif line in ("help", "?", "h"):
@@ -83,7 +84,7 @@ class CommandLine:
 
 
 class PauseQuestion:
-    """For how long somebody is to stand still; `ask(text)` gives the command."""
+    """Prompts for the duration of a pause, and passes the resulting command to `ask`."""
 
     def __init__(self, store: Store, verb: str, ask: Callable[[str], None]) -> None:
         self._store = store
@@ -95,15 +96,17 @@ class PauseQuestion:
         self._store.act(r.PromptOpened(Prompt(self._verb, label, whom)))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
-        """A digit, or enter."""
-        seconds = PAUSE_S_DEFAULT if key == "enter" else int(character) if character in set("123456789") else 0
+        """Accept a digit as seconds, or enter for the default. Ignore other keys."""
+        seconds = int(character) if character in set("123456789") else 0
+        if key == "enter":
+            seconds = PAUSE_S_DEFAULT
         if seconds:
             self._store.act(r.PromptClosed())
             self._ask(f"pause {prompt.value} {seconds}s")
 
 
 class FilterLine:
-    """What only is to be shown; it works while it is written."""
+    """The filter prompt. The filter applies as the user types."""
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -112,5 +115,5 @@ class FilterLine:
         self._store.act(r.PromptOpened(Prompt("/", "/", self._store.ui.filter, hints(FILTER_HINT))))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
-        """A key in it."""
+        """Handle a key in the open prompt."""
         self._store.act(r.PromptClosed() if key == "enter" else r.PromptKeyTyped(key, character))

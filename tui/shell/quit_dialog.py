@@ -1,6 +1,6 @@
-"""The question before leaving, asked only where something ends with it.
+"""The confirmation dialog that is shown when quitting would stop a lab or a run.
 
-Law 1: `q` or `ctrl+c` once more leaves: nobody is held back by a question.
+Invariant: pressing `q` or `ctrl+c` again always quits.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ LINES_NEEDED = 18
 
 
 class LeaveScreen(ModalScreen[str]):
-    """Dismissed with "leave", "stay" or the name of an option."""
+    """The quit dialog. It is dismissed with "leave", "stay" or the name of a `QuitOption`."""
 
     AUTO_FOCUS = "#stay"
 
@@ -47,7 +47,7 @@ class LeaveScreen(ModalScreen[str]):
         self._by_key |= {option.key: option.name for option in options}
 
     def compose(self) -> ComposeResult:
-        small = self.app.size.height < LINES_NEEDED  # the buttons must be there, whatever else is not
+        small = self.app.size.height < LINES_NEEDED  # drop the explanations so that the buttons stay visible
         self.set_class(small, "-small")
         with Vertical(id="dialog"):
             yield Static("Quit?", id="what", markup=False)

@@ -15,7 +15,7 @@ from tui.shell.quit_dialog import LeaveScreen
 
 
 class Dashboard(Protocol):
-    """What is left (`tui.app`)."""
+    """The parts of the app that quitting uses."""
 
     context: Context
     lost: str
@@ -25,7 +25,7 @@ class Dashboard(Protocol):
 
 
 class Leaving:
-    """`begin()` for whoever wants to go; `look()` after every change, for whoever waits for something first."""
+    """Handles a request to quit. With `at_once`, it never asks for confirmation."""
 
     def __init__(self, dashboard: Dashboard, *, at_once: bool = False) -> None:
         self._dashboard = dashboard
@@ -35,7 +35,7 @@ class Leaving:
         self._at_once = at_once
 
     def begin(self) -> None:
-        """Once more while the question is open, or on its way to the screen, is an answer."""
+        """Quit or open the dialog. A second call while the dialog is open or opening counts as confirmation."""
         self._may_exit = None
         at_once = self._at_once or self._asking or self._dashboard.lost
         notices = [] if at_once else [controller.quit_notice() for controller in self._dashboard.context.running]
@@ -48,6 +48,7 @@ class Leaving:
             self._dashboard.exit()
 
     def look(self) -> None:
+        """Quit if the chosen `QuitOption` is done. Call this after every change."""
         if self._may_exit is not None and self._may_exit():
             self._dashboard.exit()
 

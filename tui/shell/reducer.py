@@ -1,7 +1,7 @@
-"""`reduce(ui, action) -> ui`: the only way a `UiState` changes, besides what the store writes about commands.
+"""The changes that user input makes to `UiState`, and `reduce`, which applies them.
 
-Law 1: pure; what the cluster is like comes in with the action (the order of the rows, the number of panes).
-Law 2: nothing here asks anything of the cluster.
+Invariant: `reduce` is pure and never accesses the cluster. A change carries whatever context it needs, such as the
+number of panes.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ SCROLL_MAX = 1_000_000
 
 
 class ScreenChosen(msgspec.Struct, frozen=True):
-    """A digit: another screen; the digit of this screen goes through its `panes`."""
+    """Switches to `screen`. If that is already shown, focuses the next of its `panes`."""
 
     screen: str
     panes: int
 
 
 class PaneChosen(msgspec.Struct, frozen=True):
-    """`by` panes on among so many; `to`: this very one (1-based), when it is not 0."""
+    """Moves the focus forward by `by` of `panes` panes, or to pane `to` (from 1) if that is nonzero."""
 
     panes: int
     by: int = 0
@@ -34,32 +34,32 @@ class PaneChosen(msgspec.Struct, frozen=True):
 
 
 class SwitchTurned(msgspec.Struct, frozen=True):
-    """A switch: "zoom" | "presenting" | "armed"."""
+    """Toggles "zoom", "presenting" or "armed"."""
 
     what: str
 
 
 class KeyPressed(msgspec.Struct, frozen=True):
-    """A key that the room is to see, with its word."""
+    """Records a key and its label for display in presentation mode."""
 
     key: str
 
 
 class Scrolled(msgspec.Struct, frozen=True):
-    """So many lines back (negative: on); `end`: to the newest, and the log follows it."""
+    """Scrolls up by `lines` (down if negative). With `end`, jumps to the newest line and follows the log."""
 
     lines: int = 0
     end: bool = False
 
 
 class PromptOpened(msgspec.Struct, frozen=True):
-    """A prompt opens, or shows something new."""
+    """Opens a prompt, or replaces the open one."""
 
     prompt: Prompt
 
 
 class PromptKeyTyped(msgspec.Struct, frozen=True):
-    """A key in an open line: a name of Textual's, and the character if it writes one. `offers`, `past`: as for `prompt_after_key`."""
+    """Edits the open prompt. The fields are the arguments of `prompt_after_key`."""
 
     key: str
     character: str = ""
@@ -68,19 +68,19 @@ class PromptKeyTyped(msgspec.Struct, frozen=True):
 
 
 class CommandGiven(msgspec.Struct, frozen=True):
-    """A line was given at the command line."""
+    """Adds a line to the command history."""
 
     line: str
 
 
 class FilterChanged(msgspec.Struct, frozen=True):
-    """Only what contains this text is shown; "": everything."""
+    """Sets the filter text. "" shows everything."""
 
     text: str
 
 
 class PromptClosed(msgspec.Struct, frozen=True):
-    """The prompt goes away."""
+    """Closes the prompt."""
 
 
 class ModeChange(msgspec.Struct, frozen=True):
@@ -101,7 +101,7 @@ class StateChanged(ModeChange, frozen=True):
 
 
 class EscapePressed(msgspec.Struct, frozen=True):
-    """Escape: whatever lies on top goes; one thing at a time."""
+    """Does the first that applies: close the prompt, exit zoom, clear the filter, scroll to the end."""
 
 
 Change = (
@@ -121,7 +121,7 @@ Change = (
 
 
 def reduce(ui: UiState, action: Change) -> UiState:
-    """The state after `action`."""
+    """Return the state after `action`."""
     if isinstance(action, ModeChange):
         return action.apply(ui)
     return _RULES[type(action)](ui, action)
@@ -138,7 +138,7 @@ def _pane_chosen(ui: UiState, action: PaneChosen) -> UiState:
     return replace(ui, pane=pane, scroll=0, follow=True) if pane != ui.pane else ui
 
 
-def _turned(ui: UiState, action: SwitchTurned) -> UiState:
+def _toggle(ui: UiState, action: SwitchTurned) -> UiState:
     match action.what:
         case "zoom":
             return replace(ui, zoom=not ui.zoom)
@@ -155,17 +155,17 @@ def _scrolled(ui: UiState, action: Scrolled) -> UiState:
     return replace(ui, scroll=min(max(0, ui.scroll + action.lines), SCROLL_MAX))
 
 
-def _typed(ui: UiState, action: PromptKeyTyped) -> UiState:
+def _edit_prompt(ui: UiState, action: PromptKeyTyped) -> UiState:
     if ui.prompt is None:
         return ui
     prompt = prompt_after_key(ui.prompt, action.key, action.character, offers=action.offers, past=action.past)
-    if prompt.verb == "/":  # a filter works while it is typed
+    if prompt.verb == "/":  # the filter applies as the user types
         return replace(ui, prompt=prompt, filter=prompt.value, scroll=0)
     return replace(ui, prompt=prompt)
 
 
 def _remember_command(ui: UiState, action: CommandGiven) -> UiState:
-    """Remembered once, as the newest."""
+    """Append the line to the history, removing an earlier duplicate."""
     older = tuple(line for line in ui.past if line != action.line)
     return replace(ui, past=(*older, action.line)[-HISTORY_MAX:])
 
@@ -183,13 +183,13 @@ def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
 _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     ScreenChosen: _screen_chosen,
     PaneChosen: _pane_chosen,
-    SwitchTurned: _turned,
+    SwitchTurned: _toggle,
     KeyPressed: lambda ui, action: (
         replace(ui, pressed=(*ui.pressed, action.key)[-PRESSED_MAX:]) if ui.presenting else ui
     ),
     Scrolled: _scrolled,
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),
-    PromptKeyTyped: _typed,
+    PromptKeyTyped: _edit_prompt,
     CommandGiven: _remember_command,
     FilterChanged: lambda ui, action: replace(ui, filter=action.text),
     PromptClosed: lambda ui, action: replace(ui, prompt=None),

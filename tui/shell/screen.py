@@ -1,8 +1,12 @@
-"""`ModeScreen`, the base of every screen: title and pulse above, its panes, narrator, status and keys below.
+"""`ModeScreen`, the base class of every screen.
 
-Law 1: the frame is the same on every screen and every size; only the panes between differ.
-Law 2: where there is no room for all panes there is one, and tab goes through them; below that, a card says what is missing.
-Law 3: values come down (`repaint`), messages go up; a screen never reaches for the cluster.
+From top to bottom, a screen has a title bar, a summary bar ("pulse"), its panes, the narration, a status row and the
+key row.
+
+Invariants:
+- The bars have the same arrangement on every screen and at every size. Only the panes differ.
+- A small terminal shows one pane at a time, and tab cycles through them. Below the minimum size, a notice is shown.
+- A screen receives its data through `repaint` and reports input as messages. It never accesses the cluster.
 """
 
 from __future__ import annotations
@@ -26,21 +30,21 @@ from tui.widgets.replay_bar import chapter_rows, line_rows
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-LEAST = (60, 18)  # below this there is only the card
-ROOMY = (100, 30)  # below this one pane at a time
-WIDE = (160, 45)  # from here on every pane that a screen has
+LEAST = (60, 18)  # below this size, only the "terminal too small" notice is shown
+ROOMY = (100, 30)  # below this size, one pane is shown at a time
+WIDE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
-HEAD_EDGES = 6  # of a frame's upper line, what is no heading
+HEAD_EDGES = 6  # the cells of a frame's top border that the heading cannot use
 
-# Keys that stay Textual's own: quitting in any state, and the palette.
+# The keys that Textual handles itself: unconditional quit, and the command palette.
 NOT_OURS = frozenset({"ctrl+q", "ctrl+p"})
 
 
 class ModeScreen(CompleteFrames):
-    """A screen with `PANES`; `body` arranges them."""
+    """A screen of a mode. Subclasses declare `PANES` and arrange them in `body`."""
 
     PANES: ClassVar[tuple[Pane, ...]] = ()
-    # Whose rows the bars around the panes show.
+    # The names in `Mode.panes` of the selectors that fill the bars.
     TITLE = ""
     PULSE = ""
     NARRATOR = ""
@@ -50,7 +54,7 @@ class ModeScreen(CompleteFrames):
     AUTO_FOCUS = None
 
     class Pressed(Message):
-        """A key that no prompt of Textual's takes."""
+        """A key press or paste, for the app to dispatch."""
 
         def __init__(self, key: str, character: str) -> None:
             super().__init__()
@@ -65,7 +69,7 @@ class ModeScreen(CompleteFrames):
         self.single = False
         self.replay = False
 
-    # ---- what is there ----------------------------------------------------------------------------------------------
+    # ---- widgets ----------------------------------------------------------------------------------------------------
 
     def compose(self) -> ComposeResult:
         yield self._pane("title")
@@ -79,31 +83,31 @@ class ModeScreen(CompleteFrames):
         yield self._pane("card")
 
     def body(self) -> ComposeResult:
-        """The panes in their containers."""
+        """Yield the panes in their containers."""
         raise NotImplementedError
 
     def _pane(self, name: str) -> RowPane:
         return RowPane(name, self._sheet)
 
     def framed(self, name: str, classes: str = "") -> RowPane:
-        """A pane with a frame around it."""
+        """Create a pane with a border."""
         return RowPane(name, self._sheet, framed=True, classes=classes)
 
     def restyle(self, sheet: ThemeStyles) -> None:
-        """Another theme."""
+        """Apply a new theme."""
         self._sheet = sheet
         for pane in self.query(RowPane):
             pane.restyle(sheet)
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        """The panes that this size has, in the order of tab."""
+        """Return the panes that exist at the current size, in tab order."""
         wide = self.size.width >= WIDE[0] and self.size.height >= WIDE[1]
         return self.PANES if wide else tuple(pane for pane in self.PANES if pane.name not in self.WIDE_ONLY)
 
-    # ---- where it is ------------------------------------------------------------------------------------------------
+    # ---- layout -----------------------------------------------------------------------------------------------------
 
     def settle(self, ui: UiState, nodes: int) -> None:
-        """Classes for this size and this choice of pane; nothing happens while neither changes."""
+        """Set the CSS classes for the current size and focus. Do nothing if the layout is unchanged."""
         width, height = self.size
         panes = self.shown_panes()
         chosen = panes[(ui.pane - 1) % len(panes)].name
@@ -113,12 +117,12 @@ class ModeScreen(CompleteFrames):
             return
         self._layout_key = key
         self.single = single
-        # Styles are updated once, for all of it: `lay_out_now`.
+        # `lay_out_now` below updates the styles once for all of these classes.
         self.set_class(width < LEAST[0] or height < LEAST[1], "-tiny", update=False)
         self.set_class(single, "-single", update=False)
         self.set_class(width >= WIDE[0] and height >= WIDE[1], "-wide", update=False)
         self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
-        self.app.set_class(ui.presenting, "-presents")  # dialogs, too, leave the sentence free
+        self.app.set_class(ui.presenting, "-presents")  # on the app, so that toasts over dialogs clear the narration
         self._bar("narrator").frame(ui.presenting)
         for pane in self.query(RowPane):
             pane.plain = ui.ascii
@@ -132,22 +136,22 @@ class ModeScreen(CompleteFrames):
         self.lay_out_now()
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Panes that share the room with the chosen one where there is one pane at a time, because it leaves some."""
+        """Return the panes that fill the space left by the focused pane in the single-pane layout."""
         return ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Sizes that depend on how many nodes there are, and on whether the chosen pane has company."""
+        """Set pane sizes that depend on the number of nodes. `stacked` is true if companions are shown."""
 
-    # ---- what it shows ----------------------------------------------------------------------------------------------
+    # ---- painting ---------------------------------------------------------------------------------------------------
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        """Give every visible pane its rows; returns how many lines changed. `position`: where a recording stands."""
+        """Update every visible pane, and return the number of changed lines. `position` is the replay position."""
         if not self.is_mounted or not self.size.width:
             return 0
         self.settle(ui, self.crowd(view))
         if self.has_class("-tiny"):
-            return self._bar("card").show(_card(*self.size))
-        changed = self._frame_rows(view, ui, position)
+            return self._bar("card").show(_too_small_rows(*self.size))
+        changed = self._paint_bars(view, ui, position)
         panes = self.shown_panes()
         for place, pane in enumerate(panes):
             widget = self._bar(pane.name)
@@ -163,27 +167,25 @@ class ModeScreen(CompleteFrames):
         return changed
 
     def crowd(self, view: View) -> int:
-        """How many there are of what the panes are made for."""
+        """Return the number of items that the panes are sized for. The default is the number of nodes."""
         return len(view.nodes) if isinstance(view, ClusterView) else 0
 
     def beside(self, pane: str, view: View, room: int) -> Row:
-        """What stands in a pane's frame beside its title, in so many cells."""
+        """Return the text that follows a pane's title in its border, in at most `room` cells."""
         return ()
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
-        """The row above the keys."""
+        """Return the status row, which is above the key row."""
         return []
 
     def _frame_footer(self, ui: UiState, panes: int) -> Row:
         if not self.single:
             return ()
-        return (
-            (("z ", "key"), ("all panes", "dim"))
-            if ui.zoom
-            else ((("tab ", "key"), ("next pane", "dim")) if panes > 1 else ())
-        )
+        if ui.zoom:
+            return (("z ", "key"), ("all panes", "dim"))
+        return (("tab ", "key"), ("next pane", "dim")) if panes > 1 else ()
 
-    def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
+    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
         changed = 0
         for name, selector in (("title", self.TITLE), ("pulse", self.PULSE)):
             bar = self._bar(name)
@@ -212,10 +214,10 @@ class ModeScreen(CompleteFrames):
     def _bar(self, name: str) -> RowPane:
         return self.query_one(f"#{name}", RowPane)
 
-    # ---- what it hears ----------------------------------------------------------------------------------------------
+    # ---- input ------------------------------------------------------------------------------------------------------
 
     def on_screen_resume(self) -> None:
-        """What lay over it is gone, and it may have missed something."""
+        """Request a repaint, because the screen may have missed updates while it was covered."""
         self.post_message(RowPane.Resized())
 
     def on_key(self, event: events.Key) -> None:
@@ -230,8 +232,8 @@ class ModeScreen(CompleteFrames):
         self.post_message(self.Pressed("paste", event.text))
 
 
-def _card(width: int, height: int) -> list[Row]:
-    """What there is and what is needed."""
+def _too_small_rows(width: int, height: int) -> list[Row]:
+    """Return a centred notice with the current and the minimum terminal size."""
     lines = (
         "faultline",
         f"terminal too small: {width}x{height}",

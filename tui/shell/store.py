@@ -24,7 +24,7 @@ from tui.shell.reducer import Change, reduce
 from tui.shell.urgent_events import COUNTERS
 from tui.state import ModeView, StatusText, UiState
 
-# Commands whose answer has not come: more than this and the supervisor has a different trouble.
+# The number of pending commands that are tracked. Beyond it, the oldest is forgotten.
 UNANSWERED_COMMANDS_MAX = 64
 
 # Given the UI state before and after a change, returns the state to keep.
@@ -33,7 +33,12 @@ _V = TypeVar("_V", bound=ModeView)
 
 
 class CommandAnswer(msgspec.Struct, frozen=True):
-    """What became of one of this seat's commands. `undoable`: its fault can be undone with one key. `asked`: for its answer."""
+    """The response to a command that this client sent.
+
+    Attributes:
+        undoable: Whether the command started a fault that the undo key can end.
+        asked: Whether the response is worth showing even on success, as for a read.
+    """
 
     text: str
     ok: bool
@@ -43,12 +48,12 @@ class CommandAnswer(msgspec.Struct, frozen=True):
 
     @property
     def line(self) -> str:
-        """The command, and what the person at the keyboard would miss without its answer."""
+        """The command, followed by its response if the command failed or the response is informative."""
         return f"{self.text}: {self.answer}" if self.answer and (self.asked or not self.ok) else self.text
 
 
 class Store:
-    """`listener()` is called after every change."""
+    """Holds the dashboard's state and notifies listeners of every change. `seat` is this client's name."""
 
     def __init__(self, view: ClusterView, ui: UiState, seat: str = "") -> None:
         self.view = view
@@ -80,14 +85,14 @@ class Store:
         self._event_listeners.append(listener)
 
     def act(self, action: Change) -> None:
-        """What the person at the keyboard did to the screen."""
+        """Apply a change from user input to the UI state."""
         ui = self._reconcile(reduce(self.ui, action))
         if ui is not self.ui:
             self.ui = ui
             self._notify_listeners()
 
     def feed(self, batch: tuple[Event, ...]) -> list[CommandAnswer]:
-        """Fold a batch; returns the answers to this seat's own commands among it."""
+        """Fold a batch of events into the view. Return the responses in it to this client's commands."""
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
             listener(batch)
@@ -103,7 +108,7 @@ class Store:
         return answers
 
     def jump(self, view: ClusterView) -> None:
-        """A recording stands somewhere else: its log ends there, and is followed again."""
+        """Replace the view after a seek or a resync, and follow the log again."""
         self.view = view
         self.ui = replace(self.ui, follow=True)
         self.ui = self._reconcile(self.ui)
@@ -116,14 +121,14 @@ class Store:
         self._notify_listeners()
 
     def note(self, **fields: object) -> None:
-        """What the session told outside of events: the speed of a recording, a last word."""
+        """Set fields of the UI state directly, such as the replay speed or the status text."""
         ui = replace(self.ui, **fields)
         if ui != self.ui:
             self.ui = ui
             self._notify_listeners()
 
     def asked(self, request: int, text: str) -> None:
-        """A command was sent; its answer will carry `request`."""
+        """Record a sent command, so that its response can be matched by `request`."""
         self.note(newcomer=False)
         self._unanswered_commands[request] = text
         while len(self._unanswered_commands) > UNANSWERED_COMMANDS_MAX:

@@ -1,4 +1,4 @@
-"""The themes at the edge of the screen: the one under the cursor is in force, so that all else shows what it is like."""
+"""The theme picker: a list at the edge of the screen that previews the highlighted theme."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from textual.widgets.option_list import Option
 
 
 class ThemesScreen(ModalScreen[str]):
-    """Answers the theme that is to stay; esc goes back to the former one, and answers "". `wear(name)` puts one on."""
+    """Dismissed with the selected theme, or with "" after restoring the previous one. `apply` activates a theme."""
 
     AUTO_FOCUS = "OptionList"
 
-    def __init__(self, names: Sequence[str], now: str, wear: Callable[[str], None]) -> None:
+    def __init__(self, names: Sequence[str], now: str, apply: Callable[[str], None]) -> None:
         super().__init__()
         self._names = names
         self._former = self._under_cursor = now
-        self._wear = wear
+        self._apply = apply
 
     def compose(self) -> ComposeResult:
         listed = OptionList(*(Option(name, id=name) for name in self._names), markup=False)
@@ -31,13 +31,13 @@ class ThemesScreen(ModalScreen[str]):
             yield listed
 
     def on_option_list_option_highlighted(self, event: OptionList.OptionHighlighted) -> None:
-        """Who runs through the list sees those on which the cursor rests: each costs a whole new screen."""
+        """Preview a theme only if the cursor rests on it, because each preview repaints the whole screen."""
         self._under_cursor = self._names[event.option_index]
-        self.call_after_refresh(self._put_on, self._under_cursor)
+        self.call_after_refresh(self._preview, self._under_cursor)
 
-    def _put_on(self, name: str) -> None:
+    def _preview(self, name: str) -> None:
         if name == self._under_cursor:
-            self._wear(name)
+            self._apply(name)
 
     def on_option_list_option_selected(self, event: OptionList.OptionSelected) -> None:
         self._choose(self._names[event.option_index])
@@ -45,14 +45,14 @@ class ThemesScreen(ModalScreen[str]):
 
     def _choose(self, name: str) -> None:
         self._under_cursor = name
-        self._wear(name)
+        self._apply(name)
 
     def on_key(self, event: events.Key) -> None:
         if event.key in ("j", "J"):
             event.stop()
             listed = self.query_one(OptionList)
             listed.action_cursor_down() if event.key == "j" else listed.action_cursor_up()
-        elif event.key == "escape" or event.is_printable:  # whoever presses another key has not come for colours
+        elif event.key == "escape" or event.is_printable:  # any other key suggests the picker was opened by mistake
             event.stop()
             self._choose(self._former)
             self.dismiss("")

@@ -1,7 +1,6 @@
-"""Which theme is in force: one that was chosen, or the one that fits the terminal's own ground.
+"""Selects the active theme: the user's choice, or with "auto" the one that suits the terminal's background.
 
-Law 1: a terminal that does not say what its ground is like is taken for a dark one.
-Law 2: whoever has chosen a theme keeps it, whatever the terminal says.
+A terminal that does not report its background colour is assumed to be dark.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from tui.widgets.themes import FAULTLINE, PAPER, THEMES, theme_named
 
 
 class Dashboard(Protocol):
-    """What wears the theme (`tui.app`)."""
+    """The parts of the app that theming uses."""
 
     theme: str
     stylesheet: Stylesheet
@@ -35,7 +34,10 @@ class Dashboard(Protocol):
 
 
 class Theming:
-    """`wanted`: a theme's name, "auto", or "" for faultline's own. Raises `UsageError` for one that there is not."""
+    """Registers and applies themes.
+
+    `wanted` is a theme name, "auto", or "" for the default theme. An unknown name raises `UsageError`.
+    """
 
     def __init__(self, dashboard: Dashboard, wanted: str, config: Config, kept: Path | None) -> None:
         self._dashboard = dashboard
@@ -49,13 +51,13 @@ class Theming:
         dashboard.stylesheet = StylesReadOnce(dashboard.get_css_variables())
 
     def fit(self, light: bool) -> None:
-        """The terminal has said what its ground is like."""
+        """Record whether the terminal's background is light, and update the "auto" theme."""
         self._theme_for_background = PAPER.name if light else FAULTLINE.name
         if self._wanted == AUTO:
             self._apply_theme(AUTO)
 
     def ask(self) -> None:
-        """The list of themes."""
+        """Open the theme picker."""
         self._dashboard.push_screen(
             ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._wanted, self._apply_theme),
             self._keep_theme,

@@ -1,4 +1,4 @@
-"""Which events somebody waits for, and which are only figures."""
+"""Classifies events for the frame clock: those that a user is waiting for, and routine counter updates."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ from cluster.telemetry.events import (
     RumourLearned,
 )
 
-# What keys bring about, in the supervisor's own words: whoever pressed one waits for these.
+# The supervisor's events that result directly from a key press.
 ANSWERS_TO_KEYS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
-# What comes all the time while all is well. A change of roles, a conviction, a broken rule have events of their own.
+# Events that a healthy cluster emits constantly. Role changes, convictions and violations have their own events.
 COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 
 def awaited(event: Event) -> bool:
-    """Whether somebody who has just pressed a key may wait for this; a rumour only where it begins, not fifty times."""
+    """Return whether `event` may be the result of a key press. A rumour counts only at its origin node."""
     return (
         isinstance(event, ANSWERS_TO_KEYS)
         or takes_lead(event)
@@ -37,5 +37,5 @@ def awaited(event: Event) -> bool:
 
 
 def takes_lead(event: Event) -> bool:
-    """What everybody waits for who looks at a cluster without a leader, whatever they pressed last."""
+    """Return whether `event` announces a new leader, which is urgent even without a recent key press."""
     return isinstance(event, RoleTaken) and event.role == Role.LEADER

@@ -1,6 +1,6 @@
-"""What the terminal's own ground is like: asked when the dashboard comes up, and heard among the keys.
+"""Detects whether the terminal's background is light, from its reply to an OSC 11 query at startup.
 
-Law 1: nobody waits for the answer, and it never counts as keys, however late it comes and in however many pieces.
+Invariant: nothing waits for the reply, and it is never parsed as key presses, even if it is late or fragmented.
 """
 
 from __future__ import annotations
@@ -22,21 +22,21 @@ _ANSWER_BEGINNING = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\
 
 
 class GroundParser(XTermParser):
-    """Textual's own for keys; `told(light)` is called, in the thread that reads them, for each answer among them."""
+    """Textual's input parser, with OSC 11 replies filtered out. Each calls `on_reply(light)` in the input thread."""
 
-    def __init__(self, told: Callable[[bool], object], debug: bool = False) -> None:
+    def __init__(self, on_reply: Callable[[bool], object], debug: bool = False) -> None:
         super().__init__(debug)
-        self._told = told
+        self._on_reply = on_reply
         self._unfinished_answer = ""
 
     def feed(self, data: str) -> Iterable[Message]:
-        if not data:  # the end
+        if not data:  # end of input
             return super().feed(data)
         data = self._unfinished_answer + data
         self._unfinished_answer = ""
         for answer in _ANSWER.finditer(data):
             if answer[1]:
-                self._told(is_light(*answer.groups()))
+                self._on_reply(is_light(*answer.groups()))
         data = _ANSWER.sub("", data)
         if begun := _ANSWER_BEGINNING.search(data):
             data = data[: begun.start()]
@@ -45,6 +45,6 @@ class GroundParser(XTermParser):
 
 
 def is_light(red: str, green: str, blue: str) -> bool:
-    """Of one to four hexadecimal digits each. Light is what black stands out from more than white."""
-    ground = Color(*(round(int(part, 16) * 255 / (16 ** len(part) - 1)) for part in (red, green, blue)))
-    return contrast(ground, Color.parse("#000000")) > contrast(ground, Color.parse("#ffffff"))
+    """Return whether a colour contrasts more with black than with white. Each channel has one to four hex digits."""
+    colour = Color(*(round(int(part, 16) * 255 / (16 ** len(part) - 1)) for part in (red, green, blue)))
+    return contrast(colour, Color.parse("#000000")) > contrast(colour, Color.parse("#ffffff"))

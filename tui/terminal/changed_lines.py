@@ -1,6 +1,6 @@
-"""Lines of panes on their way to the terminal, as they are: Textual lays all widgets of a screen over each other for every picture.
+"""A fast path that writes the changed lines of panes directly, instead of compositing all widgets for every frame.
 
-Law 1: nothing is left out: where something else has changed, or lies over a pane, Textual writes the picture.
+Invariant: if anything other than whole lines of an uncovered pane has changed, Textual renders the frame.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tui.widgets.rows import RowPane
 
 
 class ChangedLines(CompositorUpdate):
-    """`lines`: where on the screen each begins, and what is written there."""
+    """A screen update made of `lines`, each a tuple of x, y and the rendered text."""
 
     def __init__(self, lines: list[tuple[int, int, str]]) -> None:
         self.lines = lines
@@ -28,7 +28,10 @@ class ChangedLines(CompositorUpdate):
 def changed_lines(
     changed: Collection[Region], visible: Mapping[Widget, tuple[Region, Region]], console: Console
 ) -> ChangedLines | None:
-    """`visible`: widgets with their regions, the uppermost first. None: law 1."""
+    """Return the update for the `changed` regions, or None if Textual must render the frame.
+
+    `visible` maps the widgets to their regions, topmost first.
+    """
     by_pane: dict[RowPane, list[int]] = {}
     for region in changed:
         uppermost = next((widget for widget, (place, _) in visible.items() if place.overlaps(region)), None)

@@ -17,7 +17,7 @@ from cluster.runtime.platform import clipboard_environment
 from cluster.text.escaping import escape_controls
 from tui.widgets.drawing.spans import count
 
-# xterm takes no more in one sequence (OSC 52), and others have taken that over.
+# xterm's size limit for one OSC 52 sequence, which other terminals have adopted.
 CLIPBOARD_BYTES_MAX = 74_994
 FILE_NAME = "copied.txt"
 COMMAND_WITHIN_S = 3.0
@@ -27,12 +27,12 @@ class Dashboard(Protocol):
     """The parts of the app that the clipboard uses."""
 
     def say(self, text: str, *, bad: bool = False) -> None: ...
-    def begin(self, deed: Coroutine[Any, Any, None], name: str) -> None: ...
+    def begin(self, work: Coroutine[Any, Any, None], name: str, /) -> None: ...
     def copy_to_clipboard(self, text: str) -> None: ...
 
 
 class Clipboard:
-    """`home` is the directory of the saved copy, or None for no file. Without a `command`, OSC 52 is used."""
+    """Copies text with `command`, or with OSC 52 if that is None. `home` is the directory of the saved copy, if any."""
 
     def __init__(self, dashboard: Dashboard, home: Path | None, command: str | None = None) -> None:
         self._dashboard = dashboard
@@ -40,7 +40,7 @@ class Clipboard:
         self._command = command
 
     def copy(self, text: str) -> None:
-        """Copy the text and report the result. Control characters are escaped, because the text may be pasted into a terminal."""
+        """Copy the text and report the result. Escape control characters, since it may be pasted into a terminal."""
         text = escape_controls(text)
         if not text.strip():
             self._dashboard.say("nothing to copy", bad=True)
@@ -59,19 +59,19 @@ class Clipboard:
             self._dashboard.say(f"too large for the terminal's clipboard: {describe_length(text)}{saved}", bad=not kept)
 
     async def _send_to_clipboard_command(self, command: str, text: str) -> None:
-        """To the person's own command. Raises `EnvironmentFailed`, with what became of the text all the same."""
+        """Pipe the text to the user's clipboard command. Raise `EnvironmentFailed` if the command fails."""
         kept = self._save_copy(text)
-        also = f"; saved to {kept}" if kept else ""
+        saved = f"; saved to {kept}" if kept else ""
         try:
-            trouble = await _clipboard_command_error(shlex.split(command), text)
+            failure = await _clipboard_command_error(shlex.split(command), text)
         except (OSError, ValueError) as error:
-            trouble = str(error)
-        if trouble:
-            raise EnvironmentFailed(f"clipboard = {command!r}: {trouble}" + (f"; saved to {kept}" if kept else ""))
-        self._dashboard.say(f"copied {describe_length(text)}{also}")
+            failure = str(error)
+        if failure:
+            raise EnvironmentFailed(f"clipboard = {command!r}: {failure}{saved}")
+        self._dashboard.say(f"copied {describe_length(text)}{saved}")
 
     def _save_copy(self, text: str) -> str:
-        """Where the file is, as a person writes it; "" when it could not be written."""
+        """Write the text to a file. Return the path for display, or "" if no file was written."""
         if self._home is None:
             return ""
         path = self._home / FILE_NAME
@@ -84,7 +84,7 @@ class Clipboard:
 
 
 async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
-    """Why a command did not take the text; "" when it did."""
+    """Run a clipboard command with `text` as its input. Return the reason for a failure, or "" on success."""
     quiet = asyncio.subprocess.DEVNULL
     process = await asyncio.create_subprocess_exec(
         *words, stdin=asyncio.subprocess.PIPE, stdout=quiet, stderr=quiet, env=clipboard_environment()
@@ -99,5 +99,6 @@ async def _clipboard_command_error(words: Sequence[str], text: str) -> str:
 
 
 def describe_length(text: str) -> str:
+    """Describe copied text in a toast: quote a short line, otherwise count the lines."""
     lines = text.count("\n") + 1
-    return count(lines, "line") if lines > 1 else f"“{text}”" if len(text) <= 40 else "1 line"
+    return f"“{text}”" if lines == 1 and len(text) <= 40 else count(lines, "line")

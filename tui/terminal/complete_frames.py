@@ -1,6 +1,6 @@
-"""A picture is written when it is whole: every pane that can be seen has rows for the size that it has by then.
+"""Delays a frame until every visible pane has rows for its current size, so that no partial frame is shown.
 
-Law 1: what is held back is painted with the next picture, and nothing is held back for long: a late picture is better than none.
+Invariant: delayed regions are painted with the next frame, and after `HELD_S_MAX` even an incomplete frame is written.
 """
 
 from __future__ import annotations
@@ -17,14 +17,14 @@ HELD_S_MAX = 0.25
 
 
 class CompleteFrames(Screen[Any]):
-    """A screen of row panes. After a resize, and when it comes up, Textual would write it before anybody could give it rows."""
+    """A screen of row panes that suppresses the empty frame that Textual would write on mount and after a resize."""
 
     _held_since_s = 0.0
     _panes: tuple[RowPane, ...] = ()
 
     @property
     def panes(self) -> tuple[RowPane, ...]:
-        """They are made with the screen, and stay."""
+        """The screen's panes. They never change after composition, so the query is cached."""
         if not self._panes:
             self._panes = tuple(self.query(RowPane))
         return self._panes
@@ -40,22 +40,23 @@ class CompleteFrames(Screen[Any]):
             if now_s - self._held_since_s < HELD_S_MAX:
                 return  # its regions stay dirty
         self._held_since_s = 0.0
-        picture = self._compositor
-        ours = self.app.screen is self and picture._dirty_regions
-        lines = changed_lines(picture._dirty_regions, picture.visible_widgets, self.app.console) if ours else None
+        compositor = self._compositor
+        lines = None
+        if self.app.screen is self and compositor._dirty_regions:
+            lines = changed_lines(compositor._dirty_regions, compositor.visible_widgets, self.app.console)
         if lines is None:
             super()._compositor_refresh()
         else:
-            picture._dirty_regions.clear()
-            self._dirty_widgets.clear()  # or a picture without news would go before the next one
+            compositor._dirty_regions.clear()
+            self._dirty_widgets.clear()  # otherwise a redundant frame would precede the next one
             self.app._display(self, lines)  # type: ignore[arg-type]
 
     def write_delayed_frame(self) -> None:
-        """After rows were given: what was held back is due, also where no row has changed."""
+        """Write a delayed frame, even if no row has changed. Call this after updating the panes."""
         if self._held_since_s:
             self.refresh()
 
     def lay_out_now(self) -> None:
-        """Sizes follow from classes at once, so that rows can be made for them in the same picture."""
+        """Apply CSS class changes synchronously, so that rows for the new sizes can be painted in the same frame."""
         self.app.stylesheet.update(self)
         self._refresh_layout()

@@ -1,8 +1,9 @@
-"""The dashboard's way to the terminal, which may be closed under it at any moment.
+"""A Textual driver that tolerates the terminal closing at any moment.
 
-Law 1: a terminal that is gone never holds up the app. Textual writes in a thread that ends at the first error, and whoever
-writes after that waits for ever: the app would neither draw nor leave, and the lab would go on behind it with nobody there.
-Law 2: that it is gone is told once, so that the app leaves.
+Invariants:
+- A closed terminal never blocks the app. Textual's writer thread exits at the first error, and later writes would
+  block forever, leaving the app hung and the lab running unattended.
+- The first write error makes the app exit.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from tui.terminal.background import QUESTION, GroundParser
 
 
 class TerminalOutput:
-    """As much of a file as a writer needs. After the first error it swallows; `gone()` is called then, once, in the writer's thread."""
+    """A file wrapper that discards output after the first error. It then calls `gone` once, in the writer's thread."""
 
     def __init__(self, file: IO[str], gone: Callable[[], object]) -> None:
         self._file = file
@@ -53,15 +54,16 @@ class TerminalOutput:
             self._gone()
 
 
-def _modern() -> bool:
-    """The console of older kernels writes down what it does not know."""
+def _supports_osc() -> bool:
+    """Return false on the Linux console, where older kernels print unknown escape sequences as text."""
     return os.environ.get("TERM") != "linux"
 
 
 class TerminalOutputDriver(LinuxDriver):
-    """Textual's own for Linux and macOS, drawing through an `TerminalOutput`, and on standard output: `2>errors` must not catch the frames.
+    """Textual's driver for Linux and macOS, writing through `TerminalOutput`.
 
-    `ground(light)` of the app is called when the terminal has said what its ground is like, `taken(write)` when it is taken.
+    It draws on standard output, so that `2>errors` does not capture the frames. It reports the terminal's background
+    to the app, and calls `taken(write)` whenever it enters application mode.
     """
 
     def __init__(
@@ -72,17 +74,17 @@ class TerminalOutputDriver(LinuxDriver):
         self._ground = lambda light: loop.call_soon_threadsafe(app.ground, light)  # type: ignore[attr-defined]
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._file = TerminalOutput(sys.__stdout__, lambda: loop.call_soon_threadsafe(app.exit))  # type: ignore[assignment]
-        self._title = app.create_terminal_title(self.write) if _modern() else None  # type: ignore[attr-defined]
+        self._title = app.create_terminal_title(self.write) if _supports_osc() else None  # type: ignore[attr-defined]
         self._taken = taken or (lambda write: None)
         self._has_terminal = self._is_away = False
-        # Textual answers these in the signal's own frame. That may stand in the middle of a write, and would wait for the lock it holds.
+        # Textual handles these directly in the signal handler, which can interrupt a write and deadlock on its lock.
         loop.add_signal_handler(signal.SIGTSTP, self._sigtstp_application)
         loop.add_signal_handler(signal.SIGCONT, self._sigcont_application)
 
     def start_application_mode(self) -> None:
         self._has_terminal = True
         super().start_application_mode()  # type: ignore[no-untyped-call]
-        if _modern():
+        if _supports_osc():
             self.write(QUESTION)
             self.flush()
         if self._title is not None:
@@ -100,8 +102,11 @@ class TerminalOutputDriver(LinuxDriver):
         super()._sigtstp_application(*signalled)
 
     def _sigcont_application(self, *signalled: object) -> None:
-        """Textual takes the terminal now, whatever has happened. After a SIGSTOP it has it still, and would read it twice; one that was
-        closed, or that the app has left for good, would be read for ever."""
+        """Re-enter application mode only if that is safe. Textual would do so on every SIGCONT.
+
+        After SIGSTOP the driver still has the terminal and would start a second reader. A terminal that is closed, or
+        that the app has released for good, would be read forever.
+        """
         if self._has_terminal and self._auto_restart and os.isatty(self.fileno):
             self.suspend_application_mode()
             self._is_away = True
@@ -110,6 +115,6 @@ class TerminalOutputDriver(LinuxDriver):
             super()._sigcont_application(*signalled)
 
     def run_input_thread(self) -> None:
-        """Textual makes its parser here, by this name, and has no other door for one."""
+        """Patch the parser class that Textual instantiates here, since it has no hook for a custom parser."""
         linux_driver.XTermParser = partial(GroundParser, self._ground)  # type: ignore[assignment, attr-defined]
         super().run_input_thread()

@@ -27,6 +27,6 @@ def render_frame(app: App[Any]) -> RenderableType:
 
 
 def render_text(app: App[Any]) -> str:
-    """What stands on the screen now, as the compositor would send it to a terminal."""
+    """Return the whole screen as plain text."""
     strips = app.screen._compositor.render_strips()
     return "\n".join(strip.text.rstrip() for strip in strips) + "\n"

@@ -1,6 +1,7 @@
-"""The styles of the dashboard, read once for each set of colours.
+"""A stylesheet that is parsed once per set of theme colours.
 
-Textual reads them all again whenever a theme is put on, and so when it starts: that is a tenth of the time until the first picture.
+Textual reparses all CSS whenever a theme is applied, including at startup, where it takes a tenth of the time to the
+first frame.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from textual.css.stylesheet import Stylesheet
 
 
 class StylesReadOnce(Stylesheet):
-    """Does nothing where Textual would read the same styles with the same colours."""
+    """Skips reparsing if the CSS variables are unchanged."""
 
     def __init__(self, variables: dict[str, str]) -> None:
         super().__init__(variables=variables)

@@ -1,8 +1,9 @@
-"""To the shell with ctrl+z, and back with `fg`, to what is known by then.
+"""Suspends the dashboard on ctrl+z, and brings it up to date after `fg`.
 
-Law 1: whoever is away costs the lab nothing, and loses no seat: it is told nothing, and everything at once on return.
-Law 2: a recording stands meanwhile.
-Law 3: nobody goes where no way leads back: a terminal may run the dashboard without a shell, and then nothing could say `fg`.
+Invariants:
+- A suspended client stays attached, but the lab sends it no events. It receives the current state when it resumes.
+- A replay is paused while the dashboard is suspended.
+- The dashboard does not suspend without a job-control shell, because nothing could resume it.
 """
 
 from __future__ import annotations
@@ -18,12 +19,12 @@ from cluster.session.live import LiveSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 
-# So long the last words to the lab take to leave this process.
+# The time allowed for the last message to the lab to be sent before the process stops.
 SEND_BEFORE_SUSPEND_S = 0.05
 
 
 class Dashboard(Protocol):
-    """What goes away (`tui.app`)."""
+    """The parts of the app that suspending uses."""
 
     @property
     def is_headless(self) -> bool: ...
@@ -43,7 +44,7 @@ class _Pausable(Protocol):
 
 
 class Suspender:
-    """`go()`: the shell has the terminal until `fg`. `resync` receives the view after a gap in the events."""
+    """Suspends and resumes the dashboard and its session. `resync` receives the view after a gap in the events."""
 
     def __init__(self, dashboard: Dashboard, session: Session, resync: Callable[[ClusterView], None]) -> None:
         self._dashboard = dashboard
@@ -53,6 +54,7 @@ class Suspender:
         self._was_playing = self._away = False
 
     def go(self) -> None:
+        """Pause the session and stop the process group."""
         if self._away:
             return
         if self._dashboard.is_headless or not shell_waits():
@@ -67,7 +69,7 @@ class Suspender:
         self._dashboard.set_timer(SEND_BEFORE_SUSPEND_S, _suspend_process_group)
 
     def back(self) -> None:
-        """The terminal is ours again, and shows nothing yet."""
+        """Resume the session and repaint the whole screen."""
         self._away = False
         if isinstance(self._session, LiveSession):
             self._session.come_back(self._resync)
@@ -77,13 +79,16 @@ class Suspender:
 
 
 def _suspend_process_group() -> None:
-    """As a terminal does it: also whoever started us and waits, such as a script. Textual's driver gives the terminal back first."""
+    """Stop the whole process group, as a terminal does. Textual's driver restores the terminal first.
+
+    The group includes any wrapper script that is waiting for this process.
+    """
     os.killpg(os.getpgrp(), signal.SIGTSTP)
 
 
 def shell_waits() -> bool:
-    """Whether somebody of our session, outside our process group, can bring the group back (POSIX: it is not orphaned)."""
-    import psutil  # to be loaded when it is wanted, and not before the first picture
+    """Return whether a shell can resume this process group, that is, whether it is not orphaned in POSIX terms."""
+    import psutil  # not needed for the first frame
 
     group = os.getpgrp()
     parent = os.getppid()

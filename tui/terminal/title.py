@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-# xterm keeps the title that there was, and gives it back.
+# xterm's sequences that push the title onto a stack and pop it.
 KEEP = "\x1b[22;2t"
 GIVE_BACK = "\x1b[23;2t"
 
@@ -15,22 +15,23 @@ class TerminalTitle:
     def __init__(self, title: Callable[[], str], write: Callable[[str], object]) -> None:
         self._title = title
         self._write = write
-        self._said = ""
+        self._written = ""
         self._ours = False
 
     def take(self) -> None:
-        """The terminal is the dashboard's from now on."""
+        """Save the terminal's title and set the dashboard's."""
         self._ours = True
-        self._said = ""
+        self._written = ""
         self._write(KEEP)
         self.refresh()
 
     def give_back(self) -> None:
+        """Restore the saved title."""
         if self._ours:
             self._write(GIVE_BACK)
         self._ours = False
 
     def refresh(self) -> None:
-        if self._ours and (said := self._title()) != self._said:
-            self._said = said
-            self._write(f"\x1b]2;{said}\x07")
+        if self._ours and (title := self._title()) != self._written:
+            self._written = title
+            self._write(f"\x1b]2;{title}\x07")

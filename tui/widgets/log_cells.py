@@ -1,7 +1,7 @@
-"""One node's log as cells, and where it contradicts the present leader's.
+"""Draws a node's Raft log with one cell per entry, and finds the entries that conflict with the leader's log.
 
-Law 1: entries are known only as runs of one term; what is older than the oldest run reported is drawn as unknown.
-Law 2: terms are coloured `term.0` … `term.5`, by term modulo six.
+Nodes report their logs as runs of entries with the same term. Entries older than the first reported run are drawn as
+unknown. The styles `term.0` to `term.5` colour the terms, modulo six.
 """
 
 from __future__ import annotations
@@ -21,17 +21,16 @@ def term_style(term: int) -> str:
 
 
 def term_at(runs: Sequence[TermRun], index: int) -> int | None:
-    """The term of the entry at `index`; None when it is older than what the runs tell."""
+    """Return the term of the entry at `index`, or None if it precedes the reported runs."""
     place = bisect_right(runs, index, key=lambda run: run.first_index)
     return runs[place - 1].term if place else None
 
 
 def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int | None:
-    """The first of a node's entries that the leader will make it overwrite, None if there is none (§5.3).
+    """Return the index of the first entry of `state` that the leader will overwrite, or None (Raft §5.3).
 
-    It lies beyond the node's commit index and differs in term from the leader's entry there, or stands where the leader has
-    no entry yet and is of an older term: what the leader will put there is of its own term. From the first such entry on
-    everything goes (log matching).
+    Such an entry is uncommitted, and either has a different term from the leader's entry at that index, or lies beyond
+    the leader's log and has an older term than the leader. By log matching, all later entries are overwritten too.
     """
     if leader is None or leader.node == state.node or leader.term < state.term:
         return None
@@ -48,7 +47,7 @@ def first_overwritten_index(state: NodeState, leader: NodeState | None) -> int |
 
 
 def entry_spans(state: NodeState, first: int, cells: int, doomed: int | None, *, ascii: bool = False) -> list[Span]:
-    """The entries from `first` on, one cell each and one for the commit mark, `cells` cells at most."""
+    """Draw up to `cells` entries from index `first`, and the commit mark. Entries from `doomed` on are conflicts."""
     last = min(state.last_index, first + cells - 1)
     edges = {first, last + 1, state.commit + 1}
     edges.update(run.first_index for run in state.log)
@@ -62,11 +61,11 @@ def entry_spans(state: NodeState, first: int, cells: int, doomed: int | None, *,
         if start > last:
             break
         length = starts[place + 1] - start
-        spans.append(_run(state, start, length, doomed))
+        spans.append(_run_span(state, start, length, doomed))
     return spans
 
 
-def _run(state: NodeState, start: int, length: int, doomed: int | None) -> Span:
+def _run_span(state: NodeState, start: int, length: int, doomed: int | None) -> Span:
     if doomed is not None and start >= doomed:
         return ("!" * length, "bad")
     term = term_at(state.log, start)

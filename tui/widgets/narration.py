@@ -24,11 +24,11 @@ def wrapped_sentence(text: str, style: str, ui: UiState, width: int, height: int
 
 
 def _statements_that_fit(text: str, width: int, lines_max: int) -> str:
-    """As many whole statements as there is room for; the first one in any case."""
+    """Return the leading statements that fit, or all of `text` if not even the first does."""
     statements = re.split(r"(?<=[.;]) ", text)
     for kept in range(len(statements), 0, -1):
-        said = " ".join(statements[:kept])
-        said = f"{said[:-1]}." if said.endswith(";") else said
-        if len(wrapped(said, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
-            return said
+        prefix = " ".join(statements[:kept])
+        prefix = f"{prefix[:-1]}." if prefix.endswith(";") else prefix
+        if len(wrapped(prefix, width - 1, "", " ", lines_max=lines_max + 1)) <= lines_max:
+            return prefix
     return text

@@ -1,8 +1,9 @@
-"""Where a recording stands: the line of its time, and the chapter it is in.
+"""The replay bar: the timeline of a recording, and a summary of the current chapter.
 
-Law 1: a time without a leader is never rounded away.
-Law 2: of a chapter whole statements stand, as many as there is room for.
-Law 3: during a search the line shows what is found in place of where chapters begin, all but a broken law.
+Invariants:
+- A period without a leader always gets at least one cell.
+- A chapter summary shows as many complete statements as fit.
+- During a search, matches replace the chapter marks. Invariant violations stay visible.
 """
 
 from __future__ import annotations
@@ -17,16 +18,18 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
 
-# What has the same place on the line stands beside it, so many cells further on at most.
+# A mark whose cell is taken moves right by at most this many cells.
 _ASIDE_MAX = 2
 _NEXT: Row = (("   n ", "key"), (" ", ""))
 
 
 def line_rows(position: Position, ui: UiState, width: int) -> list[Row]:
-    """` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`: digits are terms, `▒` nobody leads, `┼` a chapter begins, or
-    something is found, `✖` a law is broken."""
-    sign = ("=" if ui.paused else ">") if ui.ascii else ("‖" if ui.paused else "▶")
-    lead = f" {sign} {ui.speed:g}{'x' if ui.ascii else '×'} "
+    """Return the timeline: ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
+
+    Digits are terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
+    """
+    playing, paused = ">=" if ui.ascii else "▶‖"
+    lead = f" {paused if ui.paused else playing} {ui.speed:g}{'x' if ui.ascii else '×'} "
     times = f" {_clock(position.at_us)} / {_clock(position.length_us)} "
     cells = max(1, width - len(lead) - len(times))
     return [((lead, "key"), *_line(position, cells, ascii=ui.ascii), (times, "text"))]
@@ -45,14 +48,14 @@ def _column(at_us: Micros, length_us: Micros, cells: int) -> int:
     return min(cells - 1, max(0, at_us * (cells - 1) // length_us)) if length_us else 0
 
 
-@lru_cache(maxsize=4)  # hours have thousands of chapters, and only the knob moves
+@lru_cache(maxsize=4)  # a long recording has thousands of chapters, and only the knob moves between frames
 def _marks(outline: Outline, hits: Hits | None, length_us: Micros, cells: int, *, ascii: bool) -> dict[int, Span]:
-    """By cell: where chapters begin or something is found, who leads, and where nobody does."""
+    """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
     nobody, chapter, harm = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
         _column(at_us, length_us, cells): (chapter, "title") for at_us in (hits.at_us if hits is not None else ())
     }
-    # Where several begin at once the cause stands first.
+    # Of simultaneous marks, the chapter (the cause) sorts before the leader change.
     marks = [
         (begins.at_us, 0, harm if begins.harm else chapter, "bad" if begins.harm else "title")
         for begins in outline.chapters[1:]
@@ -62,11 +65,11 @@ def _marks(outline: Outline, hits: Hits | None, length_us: Micros, cells: int, *
         (led.at_us, 1, str(led.term % 10), term_style(led.term)) if led.term else (led.at_us, 1, nobody, "bad")
         for led in outline.led
     ]
-    for at_us, _, sign, style in sorted(marks):
+    for at_us, _, glyph, style in sorted(marks):
         start = _column(at_us, length_us, cells)
         free = next((cell for cell in range(start, min(cells, start + _ASIDE_MAX + 1)) if cell not in marked), None)
         if free is not None:
-            marked[free] = (sign, style)
+            marked[free] = (glyph, style)
     for led, after in pairwise((*outline.led, None)):
         if led is not None and not led.term:
             until_us = after.at_us if after is not None else length_us
@@ -79,7 +82,7 @@ def _marks(outline: Outline, hits: Hits | None, length_us: Micros, cells: int, *
 
 
 def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
-    """` 4 of 9  the cut n1 | n2,n3 has ended   n  n2 is killed`; or, after a step, what was stepped to."""
+    """Return the row with the current and the next chapter, or with the event that the user stepped to."""
     chapters = position.outline.chapters
     spans: list[Span] = [(f" {position.chapter} of {len(chapters)}  ", "key")]
     if ui.filter:
@@ -97,15 +100,15 @@ def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
 
 
 def _hit_count_text(hits: Hits | None) -> str:
-    """How often the filter lets a line through, in all of the recording."""
+    """Describe how many lines of the whole recording match the filter."""
     if hits is None or not (hits.lines or hits.whole):
         return ""
     return f", {count(hits.lines, 'match', 'matches') if hits.lines else 'no matches'}{'' if hits.whole else ' so far'}"
 
 
-def _fitting(said: Sequence[str], room: int) -> str:
-    """As many statements as fit, in order."""
-    fits = [text for number in range(1, len(said) + 1) if len(text := "; ".join(said[:number])) <= room]
+def _fitting(statements: Sequence[str], room: int) -> str:
+    """Join the leading statements that fit in `room` cells."""
+    fits = [text for number in range(1, len(statements) + 1) if len(text := "; ".join(statements[:number])) <= room]
     return fits[-1] if fits else ""
 
 

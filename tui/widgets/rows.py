@@ -1,10 +1,11 @@
-"""A pane of rows: gets rows, paints those that changed.
+"""`RowPane`: the widget that displays rows of styled text and repaints only those that changed.
 
-Law 1: a row is its own key: equal rows are never painted twice, wherever they stand, and all that changed go to the screen in one refresh.
-Law 2: styles are looked up once per theme and name; nothing is parsed while painting.
-Law 3: the pane knows nothing of clusters: it says which row and which word were clicked, and others know what that means.
-Law 4: whatever the rows hold, the terminal gets signs to be seen, and no orders.
-Law 5: a pane has no border, padding or opacity of Textual's, so that its lines are written as they are.
+Invariants:
+- Rendered lines are cached by row content, so a row that moves is not rendered again. All changes share one refresh.
+- Styles are resolved once per theme and name. Nothing is parsed while painting.
+- The pane knows nothing about clusters. It reports the clicked row and column, and the mode interprets them.
+- Control characters in a row never reach the terminal.
+- A pane uses none of Textual's borders, padding or opacity, so its lines can be written unchanged.
 """
 
 from __future__ import annotations
@@ -33,17 +34,17 @@ from tui.widgets.themes import ThemeStyles
 
 BLANK: Row = ()
 MARKED = Style(reverse=True)
-STRIPS_MAX = 500  # some screenfuls: a row that moves is not painted again
+STRIPS_MAX = 500  # the size of the line cache: several screenfuls
 
 
 class RowPane(Widget):
-    """`framed`: with a border and a title in it. `cells` × `lines` is the room inside."""
+    """Displays rows, with a titled border if `framed`. The content area is `cells` wide and `lines_free` high."""
 
     ALLOW_SELECT = False
     can_focus = False
 
     class Clicked(Message):
-        """The text of the row that was clicked, and where in it."""
+        """A click, with the text of the row and the position in the pane."""
 
         def __init__(self, pane: str, text: str, column: int, line: int, times: int) -> None:
             super().__init__()
@@ -54,10 +55,10 @@ class RowPane(Widget):
             self.times = times
 
     class Resized(Message):
-        """The pane has another size now: it wants rows."""
+        """The pane needs new rows, usually because its size changed."""
 
     class Wheeled(Message):
-        """The wheel turned over a pane: so many lines back (negative: on)."""
+        """The mouse wheel scrolled up by `lines` (down if negative)."""
 
         def __init__(self, pane: str, lines: int) -> None:
             super().__init__()
@@ -65,7 +66,7 @@ class RowPane(Widget):
             self.lines = lines
 
     class Selected(Message):
-        """The text that was dragged over."""
+        """The user selected `text` with the mouse."""
 
         def __init__(self, text: str) -> None:
             super().__init__()
@@ -77,28 +78,28 @@ class RowPane(Widget):
         self.framed = framed
         self._sheet = sheet
         self._rows: list[Row] = []
-        # Only ASCII goes to the terminal, whatever the rows hold.
+        # Whether to translate glyphs to ASCII.
         self.plain = False
-        self._framed: dict[Row, Row] = {}  # the rows as they were given, and in their frame
+        self._framed: dict[Row, Row] = {}  # each row with its side borders added
         self._frame_key: tuple[int, str] = (0, "")
-        self._shown_at: Size | None = None  # how large it was when it was given its rows
-        self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row, and what of it is marked
-        self._written: dict[Row, str] = {}  # rows in their frame, as the terminal gets them
-        self._drag_start: Cell | None = None  # where the button went down, while it is down
+        self._shown_at: Size | None = None  # the pane's size at the last `show`
+        self._strips: dict[tuple[Row, tuple[int, int]], Strip] = {}  # by row and selected columns
+        self._written: dict[Row, str] = {}  # framed rows, rendered with escape sequences
+        self._drag_start: Cell | None = None  # set while the mouse button is down
         self._selection: Selection | None = None
 
     @property
     def cells(self) -> int:
-        """Width of the room for rows."""
+        """The width of the content area."""
         return max(0, self.outer_size.width - (2 if self.framed else 0))
 
     @property
     def lines_free(self) -> int:
-        """Height of the room for rows."""
+        """The height of the content area."""
         return max(0, self.outer_size.height - (2 if self.framed else 0))
 
     def frame(self, framed: bool) -> None:
-        """With a frame from now on, or without."""
+        """Turn the border on or off."""
         if framed != self.framed:
             self.framed = framed
             self._framed = {}
@@ -106,21 +107,21 @@ class RowPane(Widget):
 
     @property
     def fits(self) -> bool:
-        """It has rows for its present size."""
+        """Whether the rows were computed for the current size."""
         return self._shown_at == self.outer_size
 
     def restyle(self, sheet: ThemeStyles) -> None:
-        """Another theme: everything is painted anew."""
+        """Apply a new theme and repaint everything."""
         self._sheet = sheet
         self.refresh()
 
     def show(self, rows: Sequence[Row], head: Row = BLANK, foot: Row = BLANK, lit: bool = False) -> int:
-        """What the pane holds from now on; returns how many lines are painted again.
+        """Replace the pane's rows, and return the number of changed lines.
 
-        `head` and `foot` stand in the border, `lit` is the border of the chosen pane.
+        `head` and `foot` go into the top and bottom border. `lit` highlights the border of the focused pane.
         """
         if self._drag_start is not None and self._selection is not None:
-            return 0  # what is being dragged over stays where it is
+            return 0  # keep the content still during a mouse selection
         self._shown_at = self.outer_size
         kept = list(rows[: self.lines_free])
         lines = list(map(_legible, kept)) if not self.framed else self._in_frame(kept, head, foot, lit)
@@ -129,13 +130,13 @@ class RowPane(Widget):
         self._rows = lines
         changed = [y for y, (new, was) in enumerate(zip_longest(lines, old)) if new != was]
         if self._selection is not None and any(self._selection.on(y) != (0, 0) for y in changed):
-            self.deselect()  # what was marked is not there any more
+            self.deselect()  # the selected text has changed
         if changed and width:
             self.refresh(*_regions(changed, width))
         return len(changed)
 
     def _in_frame(self, rows: list[Row], head: Row, foot: Row, lit: bool) -> list[Row]:
-        """The frame's lines are rows too, so that a title that changes costs one line."""
+        """Add the border. Its top and bottom are ordinary rows, so a new title repaints only one line."""
         style = "frame.lit" if lit else "frame"
         edge = ("│", style)
         width = self.outer_size.width
@@ -158,7 +159,7 @@ class RowPane(Widget):
         return super().refresh(*regions, repaint=repaint, layout=layout, recompose=recompose)
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        """Law 5: Textual's own way draws a box around every line, and costs more than the lines."""
+        """Bypass Textual's border and padding pass, which costs more than rendering the lines."""
         strips = self.strips(crop.line_range)
         return (
             strips
@@ -167,7 +168,7 @@ class RowPane(Widget):
         )
 
     def strips(self, lines: Collection[int]) -> list[Strip]:
-        """Whole lines as they go to the screen."""
+        """Render whole lines as strips, using the cache."""
         width = self.outer_size.width
         keys = [(self._rows[y] if y < len(self._rows) else BLANK, self._marked(y)) for y in lines]
         missing = {
@@ -185,11 +186,11 @@ class RowPane(Widget):
         return [self._strips[key] for key in keys]
 
     def _colour_filters(self) -> list[LineFilter]:
-        """Every colour of ours is a true one already."""
+        """Return Textual's line filters, without the ANSI conversion: all theme colours are already RGB."""
         return [each for each in self.get_line_filters() if not isinstance(each, ANSIToTruecolor)]
 
     def written(self, lines: Collection[int], console: Console) -> list[str]:
-        """Whole lines as the terminal gets them. Most are rows in a frame, and need no strip to be made for them."""
+        """Render whole lines with escape sequences. Rows inside a border usually need no intermediate strip."""
         if not self.framed or self.plain or self._selection is not None or self._colour_filters():
             return [strip.render(console) for strip in self.strips(lines)]
         texts = []
@@ -205,7 +206,7 @@ class RowPane(Widget):
         return texts
 
     def _marked(self, y: int) -> tuple[int, int]:
-        """(from, to) of the cells of a line that are dragged over."""
+        """Return the start and end column of the selection on line `y`."""
         return self._selection.on(y) if self._selection is not None else (0, 0)
 
     def render_line(self, y: int) -> Strip:
@@ -215,7 +216,7 @@ class RowPane(Widget):
             return Strip.blank(width, sheet.base)
         row = self._rows[y] if not self.plain else tuple((_ascii(text), name) for text, name in self._rows[y])
         segments = [Segment(text, sheet.style_of(text, name)) for text, name in row]
-        whole = self.framed and 0 < y < len(self._rows) - 1  # its frame stands on both sides
+        whole = self.framed and 0 < y < len(self._rows) - 1  # already padded to the full width
         strip = Strip(segments, width) if whole else Strip(segments).adjust_cell_length(width, sheet.base)
         start, end = self._marked(y)
         if start == end:
@@ -223,12 +224,12 @@ class RowPane(Widget):
         return Strip.join((strip.crop(0, start), strip.crop(start, end).apply_style(MARKED), strip.crop(end, width)))
 
     def text_rows(self) -> list[str]:
-        """What stands on the pane, without styles."""
+        """Return the displayed lines without styles."""
         rows = ["".join(text for text, _ in row) for row in self._rows]
         return [_ascii(row) for row in rows] if self.plain else rows
 
     def chosen_cell(self) -> Offset | None:
-        """Where on the screen the caret or the chosen row begins."""
+        """Return the screen position of the caret or of the selected row, if there is one."""
         for y, row in enumerate(self._rows):
             x = 0
             for text, style in row:
@@ -240,7 +241,7 @@ class RowPane(Widget):
     def on_resize(self) -> None:
         self.post_message(self.Resized())
 
-    # ---- dragging over text, without the frame ----------------------------------------------------------------------
+    # ---- mouse input ------------------------------------------------------------------------------------------------
 
     def _cell(self, event: events.MouseEvent) -> Cell:
         edge = int(self.framed)
@@ -265,10 +266,10 @@ class RowPane(Widget):
         self._drag_start = None
         if self._selection is not None:
             self.post_message(self.Selected(self._selection.text(self.text_rows())))
-            self.post_message(self.Resized())  # it has missed some rows
+            self.post_message(self.Resized())  # updates were skipped during the drag
 
     def deselect(self) -> None:
-        """Nothing is marked any more."""
+        """Clear the mouse selection."""
         if self._selection is not None:
             self._selection = None
             self.refresh()
@@ -287,7 +288,7 @@ class RowPane(Widget):
 
 
 def _regions(lines: Sequence[int], width: int) -> Iterator[Region]:
-    """Lines that follow each other are one region: Textual goes through them one by one, several times."""
+    """Merge adjacent lines into regions, because Textual iterates over the regions several times."""
     first = 0
     for place, y in enumerate(lines):
         if place + 1 == len(lines) or lines[place + 1] != y + 1:
@@ -295,7 +296,7 @@ def _regions(lines: Sequence[int], width: int) -> Iterator[Region]:
             first = place + 1
 
 
-# Corners and ticks that only frames have; the panes' own signs are translated by their alphabet.
+# ASCII forms of the glyphs in borders and key hints. `plain` translates the others.
 _EDGES = str.maketrans("╭╮╰╯╌⇧↑←→", "++++-^^<>")
 
 
@@ -304,7 +305,7 @@ def _ascii(text: str) -> str:
 
 
 def legible(text: str) -> str:
-    """Law 4. The name of a file may hold bytes that are no text: Textual could not write them."""
+    """Make control characters visible, and replace undecodable bytes (from file names) that Textual cannot write."""
     return text if text.isprintable() else seen(text).encode(errors="replace").decode()
 
 
@@ -317,12 +318,12 @@ def _legible(row: Row) -> Row:
 
 
 def width_of(row: Row) -> int:
-    """Cells that a row takes."""
+    """Return the width of a row in cells, allowing for wide characters."""
     return sum([len(text) if text.isascii() else cell_len(text) for text, _ in row])
 
 
 def _fill_to_width(row: Row, width: int) -> Row:
-    """The row, exactly `width` cells wide: a frame's right edge must stand under itself."""
+    """Pad or truncate a row to exactly `width` cells, so that the right border lines up."""
     missing = width - width_of(row)
     if missing == 0:
         return row
@@ -343,9 +344,10 @@ def _fill_to_width(row: Row, width: int) -> Row:
 
 @lru_cache(maxsize=64)
 def _border_row(left: str, right: str, head: Row, foot: Row, width: int, style: str) -> Row:
-    """`╭─ head ───── foot ─╮`."""
+    """Build a top or bottom border: `╭─ head ───── foot ─╮`."""
     room = width - 8
-    head, foot = _clipped(head, room), _clipped(foot, room - width_of(head))
+    head = _clipped(head, room)
+    foot = _clipped(foot, room - width_of(head))
     before: Row = (("─ ", style), *head, (" ", style)) if head else (("──", style),)
     after: Row = ((" ", style), *foot, (" ─", style)) if foot else (("──", style),)
     line = width - 2 - width_of(before) - width_of(after)
@@ -353,7 +355,7 @@ def _border_row(left: str, right: str, head: Row, foot: Row, width: int, style: 
 
 
 def _clipped(row: Row, room: int) -> Row:
-    """What is missing shows as an ellipsis: half a toggle's value would be another one."""
+    """Truncate a row with an ellipsis, so that a partial value is not mistaken for a complete one."""
     if width_of(row) <= room or room < 1:
         return row if room > 0 else ()
     return (*_fill_to_width(row, room - 1), ("…", "dim"))

@@ -1,4 +1,4 @@
-"""What was dragged over in a pane: from one cell to another, line after line as one reads."""
+"""A mouse selection of text in a pane, which runs from one cell to another in reading order."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class Cell(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """From `first` to `last`, both included, whichever way the mouse went; `left` and `right` are the pane's own edges."""
+    """The cells from `first` to `last` inclusive, in either order. `left` and `right` bound the content area."""
 
     first: Cell
     last: Cell
@@ -22,22 +22,22 @@ class Selection(NamedTuple):
     right: int
 
     def on(self, line: int) -> tuple[int, int]:
-        """(from, to) of the selected cells of a line; an empty stretch where there are none."""
+        """Return the start and end column of the selection on `line`, or (0, 0) if it has none."""
         top, bottom = sorted((self.first, self.last))
         if not top.line <= line <= bottom.line:
             return 0, 0
-        return (top.column if line == top.line else self.left), (
-            bottom.column + 1 if line == bottom.line else self.right
-        )
+        start = top.column if line == top.line else self.left
+        end = bottom.column + 1 if line == bottom.line else self.right
+        return start, end
 
     def text(self, rows: list[str]) -> str:
-        """As it stands on the pane, without what is blank at its ends, and without the pane's own margin before its lines."""
+        """Return the selected text, without trailing spaces and common indentation."""
         top, bottom = sorted((self.first, self.last))
         first, *more = [
             _cells(row, *self.on(line)).rstrip() for line, row in enumerate(rows) if top.line <= line <= bottom.line
         ] or [""]
         before = _cells(rows[top.line], self.left, top.column) if top.line < len(rows) else ""
-        if before.strip():  # it begins within a line: only those below begin at the margin
+        if before.strip():  # the selection starts mid-line, so dedent only the following lines
             return "\n".join((first, dedent("\n".join(more)))).strip("\n")
         return dedent("\n".join((before + first, *more))).strip("\n")
 

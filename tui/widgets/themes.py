@@ -1,10 +1,11 @@
-"""Style names -> styles, per theme: the only place where a colour is written down.
+"""The colour themes, and the mapping from style names to styles. No other module defines colours for panes.
 
-Law 1: rows carry names, never colours; a name that is not known here is painted plainly, and a test finds it.
-Law 2: hues are Okabe and Ito's, distinct for every kind of colour vision; state is said by shape and letter first.
-Law 3: suspicion is painted in cividis: it stands out from the ground more with every level, so it reads without hue and on 256 colours.
-Law 4: whatever holds letters or signs has a contrast of `CONTRAST_LEAST` to the ground it stands on, also under the cursor and on badges:
-       a colour that has less is moved as little as it takes. Only lines are let off, and keys that may not be pressed need less.
+Invariants:
+- Rows contain style names, never colours. An unknown name gets the base style, and a test detects it.
+- Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
+- Suspicion levels use cividis. Contrast rises with each level, so they are readable without hue and in 256 colours.
+- Text and glyphs have a contrast of at least `CONTRAST_LEAST`, also under the cursor and on badges. A colour with less
+  is adjusted minimally. Lines are exempt, and disabled keys have a lower minimum.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from cluster.commands.spelling import named
 from cluster.core.errors import UsageError
 from tui.state import Row
 
-# Okabe & Ito (2008), and the same hues darkened until they read on a light ground.
+# Okabe & Ito (2008), and the same hues darkened for a light background.
 SKY = "#56b4e9"
 ORANGE = "#e69f00"
 GREEN = "#00b98a"
@@ -48,7 +49,7 @@ FAULTLINE = Theme(
     panel="#1b2633",
     dark=True,
 )
-# The same on a light ground: for bright rooms, projectors and terminals that are light themselves.
+# The light theme, for bright rooms, projectors and light terminals.
 PAPER = Theme(
     name="paper",
     primary="#0a6ea8",
@@ -63,7 +64,7 @@ PAPER = Theme(
     panel="#e4e1d8",
     dark=False,
 )
-# Red and green never meet: good is blue, bad is orange (deuteranopia, the most common kind).
+# Avoids red against green: good is blue and bad is orange.
 DEUTERANOPIA = Theme(
     name="deuteranopia",
     primary="#4a9fe0",
@@ -78,7 +79,7 @@ DEUTERANOPIA = Theme(
     panel="#232830",
     dark=True,
 )
-# Blue and yellow never meet: good is teal, bad is red-orange, attention is pink.
+# Avoids blue against yellow: good is teal, bad is red-orange, and warnings are pink.
 TRITANOPIA = Theme(
     name="tritanopia",
     primary="#e08fb8",
@@ -93,7 +94,7 @@ TRITANOPIA = Theme(
     panel="#272229",
     dark=True,
 )
-# Textual's themes of the terminal's own colours name no ground, and on some terminals dialogs would be white on white.
+# These replace Textual's ANSI themes, which set no background and can make dialogs white on white.
 ANSI_DARK = Theme(
     name="ansi-dark",
     primary=SKY,
@@ -121,7 +122,7 @@ ANSI_LIGHT = Theme(
 THEMES = (FAULTLINE, PAPER, DEUTERANOPIA, TRITANOPIA, ANSI_DARK, ANSI_LIGHT)
 
 _OWN_HUES: dict[str, dict[str, str]] = {
-    # Darkened, yellow and orange are nearly one: here they differ in brightness.
+    # Darkened yellow and orange look alike, so separate them by brightness.
     "paper": {"leader": "#4a4000", "term.3": "#4a4000"},
     "deuteranopia": {"good": "#4a9fe0", "bad": "#ff8c1a", "dead": "#ff8c1a", "stale": "#f0c75e", "commit": "#8cc4f0"},
     "tritanopia": {
@@ -142,35 +143,35 @@ _OWN_HUES: dict[str, dict[str, str]] = {
 
 
 class ThemeStyles:
-    """The styles of one theme. `base` is the pane's own ground; every style stands on it unless it brings its own."""
+    """The styles of one theme. Every style is layered on `base`, the default foreground and background."""
 
     def __init__(self, theme: Theme) -> None:
         colours = _colours(theme)
-        self._ground = colours["background"]
+        self._background = colours["background"]
         self._light = not theme.dark
-        self._suspicion_colours = _suspicion_colours(Color.parse(self._ground), dark=theme.dark)
-        self.base = Style.parse(f"{colours['foreground']} on {self._ground}")
+        self._suspicion_colours = _suspicion_colours(Color.parse(self._background), dark=theme.dark)
+        self.base = Style.parse(f"{colours['foreground']} on {self._background}")
         self._names = self._style_definitions(theme, colours)
         self._styles: dict[str, Style] = {"": self.base}
 
     def style(self, name: str) -> Style:
-        """The style of a name; `a+b` is both, the latter above."""
+        """Return the style called `name`. In `a+b`, `b` is layered over `a`."""
         made = self._styles.get(name)
         if made is None:
             made = self._styles[name] = self._build_style(name)
         return made
 
     def style_of(self, text: str, name: str) -> Style:
-        """A cursor that points at nothing is not painted: its ground would be a stripe down every table."""
+        """Return the style of a span. A blank cursor span gets the base style, or it would stripe every table."""
         return self.base if name == "cursor" and text.isspace() else self.style(name)
 
     def written(self, row: Row, console: Console) -> str:
-        """A row as the terminal gets it."""
+        """Render a row with escape sequences."""
         colours = console._color_system or ColorSystem.TRUECOLOR
         return "".join([Strip.render_style(self.style_of(text, name), text, colours) for text, name in row])
 
     def known(self, name: str) -> bool:
-        """Whether the name means something here."""
+        """Return whether every part of a style name is defined."""
         return all(not part or part in self._names or _suspicion_levels(part) is not None for part in name.split("+"))
 
     def _build_style(self, name: str) -> Style:
@@ -179,9 +180,8 @@ class ThemeStyles:
             levels = _suspicion_levels(part)
             if levels is not None:
                 upper, lower = levels
-                style += Style.parse(
-                    f"{self._suspicion_colours[upper]} on {self._suspicion_colours[lower] if lower >= 0 else self._ground}"
-                )
+                background = self._suspicion_colours[lower] if lower >= 0 else self._background
+                style += Style.parse(f"{self._suspicion_colours[upper]} on {background}")
             elif part in self._names:
                 style += Style.parse(self._names[part])
         return style if _suspicion_levels(name) is not None else _with_contrast(style, _LEAST.get(name, CONTRAST_LEAST))
@@ -190,7 +190,7 @@ class ThemeStyles:
         fore, back, primary = (Color.parse(colours[name]) for name in ("foreground", "background", "primary"))
 
         def mixed(share: float) -> str:
-            """Between ground (0) and writing (1)."""
+            """Blend from the background (0) to the foreground (1)."""
             return back.blend(fore, share).hex6
 
         hues = _hues(self._light)
@@ -216,16 +216,16 @@ class ThemeStyles:
             "accent": colours["primary"],
             "prompt": f"bold {mixed(1.0)} on {back.blend(primary, 0.30).hex6}",
             "caret": "reverse",
-            "badge": f"bold {self._ground} on {colours['primary']}",
-            "badge.warn": f"bold {self._ground} on {colours['warning']}",
-            "badge.bad": f"bold {self._ground} on {colours['error']}",
+            "badge": f"bold {self._background} on {colours['primary']}",
+            "badge.warn": f"bold {self._background} on {colours['warning']}",
+            "badge.bad": f"bold {self._background} on {colours['error']}",
         }
         own = hues | _OWN_HUES.get(theme.name, {})
         return {**plain, **{name: f"bold {hue}" if name in _BOLD else hue for name, hue in own.items()}}
 
 
 def theme_named(text: str, known: Collection[str]) -> str:
-    """`Deuteranopia` -> its right name. Raises `UsageError` with those there are."""
+    """Return the name in `known` that `text` spells, such as `Deuteranopia`. Raise `UsageError` if there is none."""
     found = named(text, known)
     if found is None:
         raise UsageError(f"unknown theme {text!r} (choose from {', '.join(sorted(known))})")
@@ -233,7 +233,7 @@ def theme_named(text: str, known: Collection[str]) -> str:
 
 
 def _colours(theme: Theme) -> dict[str, str]:
-    """The theme's own colours as `#rrggbb`, with everything it leaves out worked out by Textual."""
+    """Return the theme's colours as `#rrggbb`. Textual derives those that the theme omits."""
     made = theme.to_color_system().generate()
     return {
         name: Color.parse(made[name]).hex6
@@ -241,21 +241,21 @@ def _colours(theme: Theme) -> dict[str, str]:
     }
 
 
-# WCAG 2.1 wants it of text; of lines nothing, and of what cannot be used less.
+# The WCAG 2.1 minimum for text. Lines and disabled elements have the lower minimums in `_LEAST`.
 CONTRAST_LEAST = 4.5
 _LEAST = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
 
 
 def _with_contrast(style: Style, least: float) -> Style:
-    """The style, its writing moved away from its ground if it takes that to be read."""
-    assert style.color is not None, "every style stands on the pane's own"
-    assert style.bgcolor is not None, "every style stands on the pane's own"
+    """Adjust the style's foreground, if necessary, to a contrast of at least `least`."""
+    assert style.color is not None, "every style is layered on the base style"
+    assert style.bgcolor is not None, "every style is layered on the base style"
     fore, back = (Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
     return style if contrast(fore, back) >= least else style + Style(color=_readable(fore, back, least).hex6)
 
 
 def _readable(colour: Color, back: Color, least: float) -> Color:
-    """The colour, moved towards black or white as little as it takes to stand out from the ground."""
+    """Blend `colour` towards black or white just enough to reach a contrast of `least` with `back`."""
     black = Color.parse("#000000")
     white = Color.parse("#ffffff")
     ends = (black, white) if _luminance(colour) < _luminance(back) else (white, black)
@@ -263,12 +263,12 @@ def _readable(colour: Color, back: Color, least: float) -> Color:
     return next(mixed for mixed in steps if contrast(mixed, back) >= least)
 
 
-# What the levels of suspicion have at least: a conviction can be read like a word, and no level is paler than the one before.
+# The minimum contrast of each suspicion level. It rises with the level, and a conviction is as readable as text.
 _CONTRAST_BY_LEVEL = (1.0, 1.2, 1.5, 1.9, 2.4, 3.0, 3.7, 4.6, 5.6, 6.8)
 
 
 def _suspicion_colours(back: Color, *, dark: bool) -> tuple[str, ...]:
-    """Cividis, away from the ground: on a light one the dark end is the highest level."""
+    """Return the cividis scale in order of rising contrast with `back`, which reverses it on a light background."""
     levels: list[str] = []
     before = 1.0
     for colour, least in zip(CIVIDIS if dark else reversed(CIVIDIS), _CONTRAST_BY_LEVEL, strict=True):
@@ -279,7 +279,7 @@ def _suspicion_colours(back: Color, *, dark: bool) -> tuple[str, ...]:
 
 
 def contrast(one: Color, other: Color) -> float:
-    """The ratio of brightness, 1…21 (WCAG 2.1)."""
+    """Return the WCAG 2.1 contrast ratio, from 1 to 21."""
     low, high = sorted((_luminance(one), _luminance(other)))
     return (high + 0.05) / (low + 0.05)
 
@@ -291,7 +291,7 @@ def _luminance(colour: Color) -> float:
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
-# What must be seen first is bold as well.
+# The most important styles are also bold.
 _BOLD = frozenset({"leader", "stale", "candidate", "dead", "bad", "commit"})
 
 
@@ -327,7 +327,7 @@ def _hues(light: bool) -> dict[str, str]:
 
 
 def _suspicion_levels(name: str) -> tuple[int, int] | None:
-    """`phi.7` -> (7, -1); `phi.3/7`: the upper half of a cell and the lower."""
+    """Parse `phi.7` as (7, -1), and `phi.3/7` as the levels of a cell's upper and lower half. Otherwise return None."""
     if not name.startswith("phi."):
         return None
     upper, slash, lower = name[4:].partition("/")

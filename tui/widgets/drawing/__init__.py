@@ -1,1 +1,1 @@
-"""What panes are drawn with: the alphabet and its styles, the signs of nodes, a canvas, and rows of styled text."""
+"""Drawing primitives for panes: glyphs, style names, a canvas, and rows of styled text."""

@@ -1,6 +1,6 @@
-"""Choices, processes, changes: things of one row or several, of which a pane may have no room for all.
+"""Scrolls through a list of blocks, each of one or more rows, in a pane that cannot show them all.
 
-Law 1: nothing is left out without a sign: how many there are besides, and the key that leads to them.
+Invariant: if blocks are hidden, the last row says how many, and which key reaches them.
 """
 
 from __future__ import annotations
@@ -13,13 +13,13 @@ from tui.widgets.drawing.spans import window_around
 
 
 def whole_ones(blocks: Sequence[Sequence[Row]], at: int, height: int) -> range:
-    """The places of as many whole ones as fit, `at` among them, whatever that takes."""
+    """Return the indexes of as many complete blocks as fit in `height` rows. Block `at` is always included."""
     windows = (window_around(len(blocks), at, count) for count in range(len(blocks), 0, -1))
     return next((window for window in windows if sum(len(blocks[i]) for i in window) <= height), range(at, at + 1))
 
 
 def blocks_around(blocks: Sequence[Sequence[Row]], at: int, height: int, key: str = "↑↓") -> list[Row]:
-    """As many whole ones as fit, that at place `at` among them; below them, how many there are besides."""
+    """Return the rows of the blocks that fit around block `at`, followed by a count of the hidden ones."""
     if sum(map(len, blocks)) <= height:
         return [*chain(*blocks)]
     shown = whole_ones(blocks, at, height - 1)

@@ -1,4 +1,4 @@
-"""Cells to draw in at any place, and then to read as rows."""
+"""`Canvas`: a grid of cells that can be drawn in any order and then converted to rows."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ Place = tuple[int, int]  # x, y
 
 
 class Canvas:
-    """Cells with styles; the last to draw wins, except that nothing is drawn over a node."""
+    """A grid of styled characters. `put` overwrites cells, and `line` draws only on empty ones."""
 
     def __init__(self, width: int, height: int) -> None:
         self.width = width
@@ -22,7 +22,7 @@ class Canvas:
                     self._cells[y][x + offset] = (character, style)
 
     def line(self, start: Place, end: Place, character: str, style: str) -> None:
-        """Dots between two places, both ends left free."""
+        """Draw a dotted line between two points, leaving a gap at both ends."""
         steps = max(abs(end[0] - start[0]), abs(end[1] - start[1]))
         for step in range(2, steps - 1, 2):
             x = round(start[0] + (end[0] - start[0]) * step / steps)
@@ -39,15 +39,15 @@ class Canvas:
         style = ""
         end = 0
         for x in sorted(cells):
-            character, its = cells[x]
+            character, cell_style = cells[x]
             gap = " " * (x - end)
-            if its != style or gap:
+            if cell_style != style or gap:
                 if text:
                     spans.append((text, style))
                 if gap:
                     spans.append((gap, ""))
                 text = ""
-                style = its
+                style = cell_style
             text = text + character
             end = x + 1
         return (*spans, (text, style)) if text else tuple(spans)

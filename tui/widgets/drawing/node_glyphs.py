@@ -1,6 +1,6 @@
-"""The shape, letter and style of one node.
+"""The display state of each node, and the shape and letter that represent it.
 
-Law 1: state is shape *and* letter, never colour alone; the ASCII set says the same.
+Invariant: a state is shown by shape and letter, never by colour alone, in ASCII too.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ STATE_NAMES = {state: state for state in SHAPES} | {"stale": "stale leader", "de
 
 @keeps_last_answer
 def states_of(view: ClusterView) -> dict[NodeId, str]:
-    """Every node's state: the truth of its process first, then what it believes of itself."""
+    """Return the display state of every node. The process state takes precedence over the role that it reported."""
     leader = present_leader(view)
     term = leader.term if leader is not None else 0
     return {name: _state(node, term) for name, node in view.nodes.items()}

@@ -1,7 +1,6 @@
-"""Rows of styled text: built, clipped, wrapped; and the way durations and lists read.
+"""Helpers that clip, pad and wrap rows of styled text, and format durations, numbers and lists.
 
-Law 1: every character used in a pane is one cell wide, so `len` is the width.
-Law 2: nothing here knows the cluster.
+They assume that every character is one cell wide, so that `len` gives the width. They do not depend on the cluster.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ SECOND_US = 1_000_000
 ELLIPSIS = "…"
 _CLAUSE_END = re.compile(r"[:,;] | \(")
 _WITHIN_NUMBER = re.compile(r"(?<=\d) (?=\d{3}\b)")  # 4 000 on two lines would be read as 4
-# One ASCII character for each sign that a pane may draw, so that widths stay: what a poor terminal gets.
+# One ASCII character for each glyph that a pane may draw, so that widths are preserved.
 PLAIN = str.maketrans(
     "—┃│╷┆┄─━╍▶╳╱░▒▓█▉▊▋▌▍▎▏▸•·…–−←→↑↓⇧“”×±≥µφ✓★●▲◆‖✖○◌◉◐»∴∷↕▾◷▤⋮◀╎✗┼",
     '-||.:--=->X/:%%########>*..--<>^v^""x~>upy*o^!=x.?@+>::%vcd:<:X+',
@@ -25,14 +24,14 @@ PLAIN = str.maketrans(
 
 
 def width_of(row: Iterable[Span]) -> int:
-    """Cells that the spans take."""
+    """Return the width of the spans in cells."""
     return sum([len(text) for text, _ in row])
 
 
 def clip(row: Iterable[Span], width: int) -> Row:
-    """The row cut at `width` cells, with an ellipsis where something is missing; empty spans are left out."""
+    """Truncate a row to `width` cells with an ellipsis, and drop empty spans."""
     if type(row) is tuple and width_of(row) <= width and "" not in [text for text, _ in row]:
-        return row  # as most are that were clipped before
+        return row  # fast path for rows that were already clipped
     kept: list[Span] = []
     left = width
     for text, style in row:
@@ -51,7 +50,7 @@ def clip(row: Iterable[Span], width: int) -> Row:
 
 
 def whole_clauses(text: str, room: int) -> str:
-    """As much of a sentence as fits, up to the end of a clause: half a number misleads. One long clause is left to `clip`."""
+    """Truncate text at the end of a clause, since half a number misleads. Without one, leave the text to `clip`."""
     if len(text) <= room:
         return text
     ends = [
@@ -63,7 +62,7 @@ def whole_clauses(text: str, room: int) -> str:
 
 
 def fit(rows: Sequence[Iterable[Span]], width: int, height: int, *, ascii: bool = False) -> list[Row]:
-    """At most `height` rows of at most `width` cells: what every pane returns. `ascii`: the signs in their plain form."""
+    """Limit rows to `height` and clip them to `width`, as every pane must. `ascii` translates their glyphs."""
     shown = [clip(row, width) for row in rows[: max(0, height)]]
     if not ascii:
         return shown
@@ -71,7 +70,7 @@ def fit(rows: Sequence[Iterable[Span]], width: int, height: int, *, ascii: bool 
 
 
 def pad(spans: list[Span], column: int) -> None:
-    """Append blanks until the next span begins at `column`; at least one blank when it is passed already."""
+    """Append spaces up to `column`, or one space if the row already reaches it."""
     missing = column - width_of(spans)
     spans.append((" " * max(1, missing), ""))
 
@@ -79,22 +78,25 @@ def pad(spans: list[Span], column: int) -> None:
 def wrapped(
     text: str, width: int, style: str, lead: str = "", lead_style: str = "dim", lines_max: int = 3
 ) -> list[Row]:
-    """`lead` and then the text, folded under itself; the last line allowed ends in an ellipsis if there was more."""
+    """Wrap `text` after `lead` with a hanging indent. Text beyond `lines_max` lines is replaced by an ellipsis."""
     room = max(8, width - len(lead))
-    lines = _folded(text, room, lines_max)
+    lines = _wrap_lines(text, room, lines_max)
     first: Row = ((lead, lead_style), (lines[0], style))
     return [first, *(((" " * len(lead), ""), (line, style)) for line in lines[1:])]
 
 
-@lru_cache(maxsize=512)  # the same sentences stand there frame after frame, and folding them is dear
-def _folded(text: str, room: int, lines_max: int) -> tuple[str, ...]:
+@lru_cache(maxsize=512)  # wrapping is slow, and the same text is shown in many frames
+def _wrap_lines(text: str, room: int, lines_max: int) -> tuple[str, ...]:
     joined = _WITHIN_NUMBER.sub("\N{NO-BREAK SPACE}", text)
     lines = wrap_text(joined, room, max_lines=lines_max, placeholder=" " + ELLIPSIS)
     return tuple(line.replace("\N{NO-BREAK SPACE}", " ") for line in lines) or ("",)
 
 
 def whole_paragraphs(paragraphs: Sequence[Sequence[Row]], height: int, note: str) -> list[Row]:
-    """Return the leading paragraphs that fit in `height` rows, then `note` if any are left out. Only the first may be truncated."""
+    """Return the leading paragraphs that fit in `height` rows, then `note` if any are left out.
+
+    Only the first paragraph may be truncated.
+    """
     if sum(map(len, paragraphs)) <= height:
         return [row for paragraph in paragraphs for row in paragraph]
     if height <= 0:
@@ -119,11 +121,11 @@ def packed(entries: Iterable[str], width: int, separator: str = "  ") -> list[st
 
 
 def duration(span_us: int) -> str:
-    """`420 ms`, `3.2 s`, `1:05`, `2:03:10`."""
+    """Format a duration: `420 ms`, `3.2 s`, `1:45`, `2:03:10`."""
     if span_us < SECOND_US:
         return f"{max(0, span_us) // 1_000} ms"
     if span_us < 100 * SECOND_US:
-        # Cut, not rounded: 99.96 s must not read 100.0 s beside a clock that shows 1:39.
+        # Truncate: 99.96 s must not read 100.0 s beside a clock that shows 1:39.
         tenths = span_us // 100_000
         return f"{tenths // 10}.{tenths % 10} s"
     minutes, seconds = divmod(span_us // SECOND_US, 60)
@@ -132,34 +134,34 @@ def duration(span_us: int) -> str:
 
 
 def clock(at_us: int, zero_us: int) -> str:
-    """Time since the lab opened: `02:41.3`."""
+    """Format the time since `zero_us`: `02:41.3`."""
     tenths = max(0, at_us - zero_us) // 100_000
     minutes, tenths = divmod(tenths, 600)
     return f"{minutes:02}:{tenths // 10:02}.{tenths % 10}"
 
 
 def grouped(number: int) -> str:
-    """`3 995`, as incidents write it in their own words."""
+    """Format a number with spaces between thousands, as incident reports do: `3 995`."""
     return f"{number:,}".replace(",", " ")
 
 
 def figure(text: str) -> str:
-    """The same of a value that is written already: `2015` is `2 015`, and `7.5 s` stays."""
+    """Group the digits of `text` if it is an integer: `2015` becomes `2 015`, and `7.5 s` is unchanged."""
     return grouped(int(text)) if text.isdecimal() else text
 
 
 def count(number: int, one: str, many: str = "") -> str:
-    """`1 entry`, `2 entries`, `3 995 entries`."""
+    """Format a number with its noun: `1 entry`, `2 entries`, `3 995 entries`."""
     return f"{grouped(number)} {one if number == 1 else many or one + 's'}"
 
 
 def times(number: int) -> str:
-    """`once`, `10 times`, `3 995 times`."""
+    """Format a number of occurrences: `once`, `10 times`, `3 995 times`."""
     return "once" if number == 1 else f"{grouped(number)} times"
 
 
 def listed(names: Sequence[str], most: int = 6) -> str:
-    """`n1`, `n1 and n2`, `n1, n2 and n3`, `n1, n2, n3 and 44 more`."""
+    """Join names in prose: `n1`, `n1 and n2`, `n1, n2 and n3`, `n1, n2, n3 and 44 more`."""
     if len(names) > most:
         return f"{', '.join(names[: most - 1])} and {len(names) - most + 1} more"
     if len(names) < 2:
@@ -168,19 +170,19 @@ def listed(names: Sequence[str], most: int = 6) -> str:
 
 
 def bar(share: float, cells: int, *, ascii: bool = False) -> str:
-    """A bar of `cells` cells filled to `share` (0…1) in eighths, blank behind."""
+    """Draw a bar of `cells` cells, filled to `share` (0 to 1) in eighths of a cell and padded with spaces."""
     share = min(1.0, max(0.0, share))
     if ascii:
         return ("#" * round(share * cells)).ljust(cells)
     eighths = round(share * cells * 8)
     if share > 0 and eighths == 0:
-        eighths = 1  # something is not nothing
+        eighths = 1  # keep a nonzero share visible
     full, rest = divmod(eighths, 8)
     return ("█" * full + (" ▏▎▍▌▋▊▉"[rest] if rest else "")).ljust(cells)
 
 
 def window_around(length: int, focus: int, room: int) -> range:
-    """The `room` of `length` places to show so that place `focus` is among them, moving as late as possible."""
+    """Return at most `room` of `length` indexes, centred on `focus` as far as the ends allow."""
     if length <= room or room <= 0:
         return range(max(0, min(length, room)))
     first = max(0, min(focus - room // 2, length - room))
@@ -188,6 +190,6 @@ def window_around(length: int, focus: int, room: int) -> range:
 
 
 def text_of(rows: list[Row]) -> str:
-    """Rows without their styles, and without what is blank around them."""
+    """Return rows as plain text, without trailing spaces and surrounding blank lines."""
     lines = ["".join(text for text, _ in row).rstrip() for row in rows]
     return "\n".join(lines).strip("\n")
