@@ -31,7 +31,7 @@ ACTIONS = (
         shown="↑ J",
         group="target",
         label="Up",
-        about="Select the previous row. Also k (press it twice in a lab).",
+        about="Select the previous row. Outside the lab, k also works.",
     ),
     Action(
         name="down",
