@@ -1,4 +1,4 @@
-"""Settings: the first that has a say is heard, and a wrong line costs itself."""
+"""Settings: precedence of sources, aliases, invalid input and saved choices."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ from tui.modes.incidents.mode import IncidentsMode
 from tui.shell.config import COMPLAINTS_MAX, SETTINGS, choose, keep_lines, merged_config
 
 
-def settled(path: Path, text: str | bytes) -> Path:
+def write_config(path: Path, text: str | bytes) -> Path:
     file = path / "config.toml"
     file.write_bytes(text if isinstance(text, bytes) else text.encode())
     return file
 
 
-def test_an_option_comes_before_the_environment_that_before_the_file_and_that_before_a_choice(tmp_path: Path) -> None:
-    (tmp_path / "choices.json").write_text('{"theme": "nord", "signs": "ascii"}')
-    file = settled(tmp_path, 'theme = "gruvbox"\nmotion = "reduced"\n')
+def test_precedence_is_option_environment_file_saved_choice(tmp_path: Path) -> None:
+    (tmp_path / "choices.json").write_text('{"theme": "nord", "glyphs": "ascii"}')
+    file = write_config(tmp_path, 'theme = "gruvbox"\nmotion = "reduced"\n')
     config = merged_config(
         {"theme": "dracula"}, {"FAULTLINE_THEME": "monokai", "FAULTLINE_MOTION": "full"}, file, tmp_path
     )
     assert {name: (value.text, value.source) for name, value in config.values.items()} == {
         "theme": ("dracula", "option"),
-        "signs": ("ascii", "last choice"),
+        "glyphs": ("ascii", "last choice"),
         "motion": ("full", "FAULTLINE_MOTION"),
-        "leave": ("ask", "default"),
+        "quit": ("ask", "default"),
         "mouse": ("on", "default"),
         "title": ("on", "default"),
         "clipboard": ("osc52", "default"),
@@ -44,47 +44,47 @@ def test_an_option_comes_before_the_environment_that_before_the_file_and_that_be
     assert merged_config({}, {}, file, tmp_path).values["theme"].source == f"{file}:1"
 
 
-def test_one_setting_can_be_read_before_textual_is_there(tmp_path: Path) -> None:
-    """A theme that was chosen is looked for among Textual's."""
-    (tmp_path / "choices.json").write_text('{"theme": "nord", "signs": "ascii"}')
+def test_reading_one_setting_does_not_import_textual(tmp_path: Path) -> None:
+    """Validating the theme would import Textual."""
+    (tmp_path / "choices.json").write_text('{"theme": "nord", "glyphs": "ascii"}')
     code = (
         "import sys; from pathlib import Path; from tui.shell.config import merged_config; home = Path(sys.argv[1])\n"
-        "print(merged_config({}, {}, home / 'config.toml', home, ('signs',)).of('signs'), 'textual' in sys.modules)"
+        "print(merged_config({}, {}, home / 'config.toml', home, ('glyphs',)).of('glyphs'), 'textual' in sys.modules)"
     )
-    settled(tmp_path, 'theme = "gruvbox"')
+    write_config(tmp_path, 'theme = "gruvbox"')
     done = subprocess.run([sys.executable, "-P", "-c", code, str(tmp_path)], capture_output=True, text=True, check=True)
     assert done.stdout.split() == ["ascii", "False"]
 
 
 @pytest.mark.parametrize(
-    ("line", "told"),
+    ("line", "message"),
     [
-        ('signs = "asci"', 'signs is "asci": expected "unicode" or "ascii"'),
-        ("signs = 3", 'signs is 3: expected "unicode" or "ascii"'),
+        ('glyphs = "asci"', 'glyphs is "asci": expected "unicode" or "ascii"'),
+        ("glyphs = 3", 'glyphs is 3: expected "unicode" or "ascii"'),
         ('theme = "mauve"', 'theme is "mauve": expected "auto" or a theme name'),
         ('colour = "red"', "unknown setting 'colour'"),
-        ('sings = "ascii"', "unknown setting 'sings' (did you mean 'signs'?)"),
-        ("signs = ascii", "cannot parse 'signs = ascii'"),
-        ('signs = "ascii', "cannot parse 'signs = \"ascii'"),
-        ('signs = """ascii', "cannot parse"),
-        ('leave = "ask"', 'expected NAME = "VALUE", once per setting'),
+        ('glpyhs = "ascii"', "unknown setting 'glpyhs' (did you mean 'glyphs'?)"),
+        ("glyphs = ascii", "cannot parse 'glyphs = ascii'"),
+        ('glyphs = "ascii', "cannot parse 'glyphs = \"ascii'"),
+        ('glyphs = """ascii', "cannot parse"),
+        ('quit = "ask"', 'expected NAME = "VALUE", once per setting'),
         ("[live]", "unknown setting 'live'"),
     ],
 )
-def test_a_wrong_line_costs_itself(tmp_path: Path, line: str, told: str) -> None:
-    file = settled(tmp_path, f'leave = "at-once"\n{line}\n' + ('clipboard = "wl-copy"\n' if line[0] != "[" else ""))
+def test_invalid_line_is_skipped_with_a_warning(tmp_path: Path, line: str, message: str) -> None:
+    file = write_config(tmp_path, f'quit = "at-once"\n{line}\n' + ('clipboard = "wl-copy"\n' if line[0] != "[" else ""))
     config = merged_config({}, {}, file, None)
-    assert config.of("leave") == "at-once"
+    assert config.of("quit") == "at-once"
     assert config.of("clipboard") == ("wl-copy" if line[0] != "[" else "osc52")
     (complaint,) = config.complaints
     assert complaint.startswith(f"{file}:2: ")
-    assert told in complaint
+    assert message in complaint
 
 
-def test_what_is_no_text_file_is_one_line(tmp_path: Path) -> None:
+def test_non_text_config_gives_one_warning(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     (tmp_path / "folder").mkdir()
-    settled(tmp_path, b"\x7fELF\x00\x01\xff\xfe" * 100)
+    write_config(tmp_path, b"\x7fELF\x00\x01\xff\xfe" * 100)
     for name in ("pipe", "folder", "config.toml"):
         config = merged_config({}, {}, tmp_path / name, None)
         assert len(config.complaints) == 1
@@ -93,39 +93,39 @@ def test_what_is_no_text_file_is_one_line(tmp_path: Path) -> None:
     assert merged_config({}, {}, tmp_path / "nothing", None).complaints == ()
 
 
-def test_a_file_of_nonsense_is_told_within_bounds(tmp_path: Path) -> None:
-    assert len(merged_config({}, {}, settled(tmp_path, "nonsense\n" * 3_000), None).complaints) == COMPLAINTS_MAX
+def test_number_of_warnings_is_limited(tmp_path: Path) -> None:
+    assert len(merged_config({}, {}, write_config(tmp_path, "nonsense\n" * 3_000), None).complaints) == COMPLAINTS_MAX
 
 
-def test_a_wrong_variable_is_told_and_passed_over() -> None:
-    config = merged_config({}, {"FAULTLINE_SIGNS": "morse"}, None, None)
-    assert (config.of("signs"), config.complaints) == (
+def test_invalid_variable_is_ignored_with_a_warning() -> None:
+    config = merged_config({}, {"FAULTLINE_GLYPHS": "morse"}, None, None)
+    assert (config.of("glyphs"), config.complaints) == (
         "unicode",
-        ('FAULTLINE_SIGNS=morse: expected "unicode" or "ascii"',),
+        ('FAULTLINE_GLYPHS=morse: expected "unicode" or "ascii"',),
     )
 
 
-def test_a_choice_is_kept_unless_somebody_has_settled_it(tmp_path: Path) -> None:
+def test_choice_is_saved_unless_another_source_overrides_it(tmp_path: Path) -> None:
     free = merged_config({}, {}, None, tmp_path)
     assert choose(free, tmp_path, "theme", "nord") == "theme nord (saved)"
     assert merged_config({}, {}, None, tmp_path).of("theme") == "nord"
-    file = settled(tmp_path, 'theme = "gruvbox"')
-    told = choose(merged_config({}, {}, file, tmp_path), tmp_path, "theme", "dracula")
-    assert told == f"theme dracula (this session only: {file}:1 sets gruvbox)"
-    told = choose(merged_config({"theme": "paper"}, {}, None, tmp_path), tmp_path, "theme", "dracula")
-    assert told == "theme dracula (this session only: the command line sets paper)"
+    file = write_config(tmp_path, 'theme = "gruvbox"')
+    message = choose(merged_config({}, {}, file, tmp_path), tmp_path, "theme", "dracula")
+    assert message == f"theme dracula (this session only: {file}:1 sets gruvbox)"
+    message = choose(merged_config({"theme": "paper"}, {}, None, tmp_path), tmp_path, "theme", "dracula")
+    assert message == "theme dracula (this session only: the command line sets paper)"
     assert json.loads((tmp_path / "choices.json").read_text()) == {"theme": "nord"}
 
 
 @pytest.mark.parametrize("text", ["", "[1]", "\0", '{"theme": 3}', '{"theme": "mauve"}'])
-def test_a_damaged_choice_is_none(tmp_path: Path, text: str) -> None:
+def test_corrupt_choices_file_is_ignored(tmp_path: Path, text: str) -> None:
     (tmp_path / "choices.json").write_text(text)
     config = merged_config({}, {}, None, tmp_path)
     assert (config.of("theme"), config.complaints) == (SETTINGS["theme"].default, ())
 
 
-async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_settled(tmp_path: Path) -> None:
-    file = settled(tmp_path, 'leave = "at-once"\nsigns = 3\nclipboard = "no-such-command"\nmotion = "reduced"')
+async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_path: Path) -> None:
+    file = write_config(tmp_path, 'quit = "at-once"\nglyphs = 3\nclipboard = "no-such-command"\nmotion = "reduced"')
     config = merged_config({}, {}, file, tmp_path)
     app = FaultlineApp(
         FakeSession(),
@@ -135,7 +135,7 @@ async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_se
     )
     async with app.run_test(size=(120, 36), notifications=True) as pilot:
         await painted(pilot)
-        assert toasts(app)[0].startswith(f"{file}:2: signs is 3")
+        assert toasts(app)[0].startswith(f"{file}:2: glyphs is 3")
         await pilot.press("y")
         while len(toasts(app)) < 2:
             await pilot.pause()
@@ -146,7 +146,7 @@ async def test_the_dashboard_opens_with_a_word_on_what_is_wrong_and_leaves_as_se
         assert app._exit
 
 
-async def test_a_command_gets_the_text(tmp_path: Path) -> None:
+async def test_clipboard_command_receives_the_text(tmp_path: Path) -> None:
     config = merged_config({}, {"FAULTLINE_CLIPBOARD": f"dd of={tmp_path}/taken"}, None, None)
     app = FaultlineApp(
         FakeSession(),
@@ -170,7 +170,7 @@ def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
     )
 
 
-def test_lines_that_were_given_are_there_the_next_time(tmp_path: Path) -> None:
+def test_command_history_is_persisted(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "lines": "none"}')
     assert merged_config({}, {}, None, tmp_path).lines == ()
     keep_lines(tmp_path, (), ("crash n1", "heal"))
@@ -179,3 +179,33 @@ def test_lines_that_were_given_are_there_the_next_time(tmp_path: Path) -> None:
     keep_lines(tmp_path / "gone", (), ("undo",))
     keep_lines(tmp_path, kept.lines, kept.lines)
     assert merged_config({}, {}, None, tmp_path).lines == kept.lines
+
+
+@pytest.mark.parametrize(("alias", "name", "value"), [("signs", "glyphs", "ascii"), ("leave", "quit", "at-once")])
+def test_released_setting_names_work_in_every_source(tmp_path: Path, alias: str, name: str, value: str) -> None:
+    file = write_config(tmp_path, f'{alias} = "{value}"')
+    (tmp_path / "choices.json").write_text(json.dumps({alias: value}))
+    variable = f"FAULTLINE_{alias.upper()}"
+    by_source = {
+        f"{file}:1": merged_config({}, {}, file, None),
+        variable: merged_config({}, {variable: value}, None, None),
+        "last choice": merged_config({}, {}, None, tmp_path),
+    }
+    for source, config in by_source.items():
+        assert (config.of(name), config.values[name].source, config.complaints) == (value, source, ())
+        assert alias not in config.values
+
+
+def test_current_name_wins_over_its_alias_only_within_one_source(tmp_path: Path) -> None:
+    file = write_config(tmp_path, 'glyphs = "unicode"\nsigns = "ascii"')
+    assert merged_config({}, {}, file, None).of("glyphs") == "unicode"
+    environment = {"FAULTLINE_SIGNS": "ascii"}
+    assert merged_config({}, environment, file, None).of("glyphs") == "ascii"
+    assert merged_config({}, environment | {"FAULTLINE_GLYPHS": "unicode"}, None, None).of("glyphs") == "unicode"
+
+
+def test_warning_names_the_alias_that_the_user_wrote(tmp_path: Path) -> None:
+    file = write_config(tmp_path, '\nleave = "never"')
+    in_file, in_environment = merged_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).complaints
+    assert in_file.startswith(f'{file}:2: leave is "never"')
+    assert in_environment.startswith("FAULTLINE_LEAVE=soon")

@@ -1,4 +1,4 @@
-"""What a row stands for is copied in full, and can be used elsewhere."""
+"""The full text that is copied for each kind of row."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tui.state import UiState
 RUN = ui_state(screen="run", slug="stale-lock-holder", toggle="fencing")
 
 
-def test_an_event_is_whole_with_its_time_and_everybody_who_says_it() -> None:
+def test_copied_event_includes_its_time_and_all_reporting_nodes() -> None:
     view = view_at(4.0)
     ui = chosen(view, -4)
     line = text_of_lab_row("journal", view, ui)
@@ -29,18 +29,18 @@ def test_an_event_is_whole_with_its_time_and_everybody_who_says_it() -> None:
     assert "…" not in line
 
 
-def test_a_fault_is_a_command() -> None:
+def test_fault_is_copied_as_a_command() -> None:
     text = text_of_lab_row("faultlist", view_at(4.0), UiState())
     assert parse(text).canonical() == text
 
 
-def test_a_filter_that_nothing_contains_leaves_nothing() -> None:
+def test_filter_without_matches_copies_nothing() -> None:
     assert text_of_lab_row("events", view_at(4.0), UiState(filter="zzz")) == ""
     assert text_of_lab_row("journal", view_at(4.0), UiState(filter="zzz")) == ""
 
 
 @pytest.mark.parametrize("side", ["broken", "canonical"])
-def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str) -> None:
+def test_run_is_copied_as_a_command_with_its_changed_settings(side: str) -> None:
     view = incidents_at()
     run = view.runs[side]
     assert run.opened is not None
@@ -57,7 +57,7 @@ def test_a_run_is_the_command_that_repeats_it_changed_toggles_included(side: str
     assert command.make_context("run", words[2:]).params["seed"] == opened.seed
 
 
-def test_on_the_incident_screens_a_toggle_a_comparison_and_a_card_are_copied() -> None:
+def test_incident_screens_copy_a_setting_a_comparison_and_a_spec() -> None:
     view = incidents_at()
     assert text_of_incident_row("toggles", view, RUN) == "fencing=off"
     assert "charges" in text_of_incident_row("differences", view, RUN)

@@ -1,4 +1,4 @@
-"""What is copied: in full, into the terminal's clipboard and into a file, and the person is told."""
+"""Copying to the clipboard and to a file, and the toast that reports it."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_pat
         assert toasts(app)[-1].startswith("sent 1 line to the terminal's clipboard (unconfirmed); saved to ")
 
 
-async def test_the_events_that_stand_there_are_copied_whole_too() -> None:
+async def test_visible_events_are_copied_in_full() -> None:
     async with dashboard(UiState(pane=4)) as (app, session, pilot):
         long = "isolate n1,n2,n3 " * 12
         session.tell(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
@@ -63,7 +63,7 @@ async def test_a_fault_is_copied_as_the_command_that_repeats_it() -> None:
         assert app.clipboard == "isolate n2"
 
 
-async def test_pane_and_screen_are_copied_as_they_stand_and_the_frame_only_with_the_screen() -> None:
+async def test_screen_copy_includes_borders_and_pane_copy_does_not() -> None:
     async with dashboard(selectors={"nodes": lambda *_: EVENTS}) as (app, _, pilot):
         await pilot.press("Y")
         assert app.clipboard.splitlines() == ["".join(text for text, _ in row) for row in EVENTS]
@@ -74,7 +74,7 @@ async def test_pane_and_screen_are_copied_as_they_stand_and_the_frame_only_with_
         assert any(line.startswith("│ 00:02 n2 VOTE for n1 ‖ ★") and line.endswith("│") for line in lines)
 
 
-async def test_what_is_dragged_over_is_copied_with_ctrl_c_and_ctrl_c_then_leaves_again() -> None:
+async def test_ctrl_c_copies_the_selection_and_then_quits() -> None:
     async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
         await pilot.mouse_down("#events", offset=(8, 1))
         await pilot.hover("#events", offset=(15, 2))
@@ -90,7 +90,7 @@ async def test_what_is_dragged_over_is_copied_with_ctrl_c_and_ctrl_c_then_leaves
         assert len(app.screen_stack) == 3
 
 
-async def test_any_other_key_drops_what_was_selected() -> None:
+async def test_other_keys_clear_the_selection() -> None:
     async with dashboard(selectors={"events": lambda *_: EVENTS}) as (app, _, pilot):
         await pilot.mouse_down("#events", offset=(8, 1))
         await pilot.hover("#events", offset=(15, 2))
@@ -105,7 +105,7 @@ async def test_any_other_key_drops_what_was_selected() -> None:
     [(lambda path: path, "; saved to "), (lambda path: None, "too large for the terminal's clipboard")],
     ids=["a folder", "none"],
 )
-async def test_what_no_clipboard_takes_is_in_the_file(
+async def test_text_too_large_for_the_clipboard_is_saved_to_a_file(
     tmp_path: Path, home: Callable[[Path], Path | None], told: str
 ) -> None:
     async with dashboard() as (app, _, pilot):
@@ -146,7 +146,7 @@ async def test_control_characters_are_escaped_in_copied_text(tmp_path: Path) -> 
 async def test_an_overlay_is_copied_whole() -> None:
     long: list[Row] = [((f"line {number}", "text"),) for number in range(100)]
     async with dashboard(selectors={"inspector": lambda view, ui, width, height: long[:height]}) as (app, _, pilot):
-        await pilot.press("enter", "y")  # often before its first picture
+        await pilot.press("enter", "y")  # often before its first frame
         while not app.clipboard:
             await pilot.pause()
         assert app.clipboard.splitlines() == [f"line {number}" for number in range(100)]

@@ -1,10 +1,11 @@
-"""Toasts, dialogs and the list of themes are Textual's, and can be read all the same, on the themes where it is hardest."""
+"""Contrast of Textual's own toasts, dialogs and lists, in the most demanding themes."""
 
 from __future__ import annotations
 
 import pytest
 from textual.color import Color
 
+from tests.marks import exhaustive_except
 from tests.tui.builders import MODES, ui_state
 from tests.tui.running_app import dashboard, painted
 from tui.app import FaultlineApp
@@ -12,7 +13,7 @@ from tui.widgets.themes import contrast
 
 
 def contrasts(app: FaultlineApp) -> dict[str, float]:
-    """Text -> how much it stands out, of everything with letters on the screen."""
+    """Return the contrast ratio of every piece of text on the screen."""
     found = {}
     for strip in app.screen._compositor.render_strips():
         for text, style, _ in strip:
@@ -22,7 +23,7 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
                 and style.color is not None
                 and style.bgcolor is not None
             ):
-                assert not style.bgcolor.is_default, f"{text.strip()} stands on whatever ground the terminal has"
+                assert not style.bgcolor.is_default, f"{text.strip()} uses the terminal's default background"
                 found[text.strip()] = contrast(
                     *(Color.parse(colour.get_truecolor().hex) for colour in (style.color, style.bgcolor))
                 )
@@ -31,19 +32,22 @@ def contrasts(app: FaultlineApp) -> dict[str, float]:
 
 @pytest.mark.parametrize(
     "theme",
-    [
-        "faultline",
-        "paper",
-        "textual-light",
-        "solarized-dark",
-        "atom-one-dark",
-        "atom-one-light",
-        "gruvbox",
-        "ansi-light",
-        "ansi-dark",
-    ],
+    exhaustive_except(
+        [
+            "faultline",
+            "paper",
+            "textual-light",
+            "solarized-dark",
+            "atom-one-dark",
+            "atom-one-light",
+            "gruvbox",
+            "ansi-light",
+            "ansi-dark",
+        ],
+        ["ansi-light"],
+    ),
 )
-async def test_what_lies_over_the_screen_can_be_read(theme: str) -> None:
+async def test_toasts_and_dialogs_have_enough_contrast(theme: str) -> None:
     async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, _, pilot):
         app.theme = theme
         app.say("a word")
@@ -61,8 +65,10 @@ async def test_what_lies_over_the_screen_can_be_read(theme: str) -> None:
             await painted(pilot)
 
 
-@pytest.mark.parametrize("theme", ["faultline", "paper", "textual-light", "solarized-dark", "gruvbox"])
-async def test_the_palette_of_actions_can_be_read(theme: str) -> None:
+@pytest.mark.parametrize(
+    "theme", exhaustive_except(["faultline", "paper", "textual-light", "solarized-dark", "gruvbox"], ["faultline"])
+)
+async def test_command_palette_has_enough_contrast(theme: str) -> None:
     async with dashboard() as (app, _, pilot):
         app.theme = theme
         await painted(pilot)

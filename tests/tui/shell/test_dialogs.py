@@ -1,4 +1,4 @@
-"""Questions before something grave."""
+"""Confirmation dialogs, the help, the inspector and the command palette."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from textual.command import CommandList
 from textual.widgets import Button, Input
 
 from cluster.telemetry import events as e
+from tests.marks import exhaustive_except
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of
@@ -31,15 +32,15 @@ from tui.widgets.rows import RowPane
     [
         (["enter"], []),
         (["escape"], []),
-        (["n"], []),
-        (["tab", "enter"], ["crash n1,n2,n3"]),
+        pytest.param(["n"], [], marks=pytest.mark.exhaustive),
+        pytest.param(["tab", "enter"], ["crash n1,n2,n3"], marks=pytest.mark.exhaustive),
         (["right", "enter"], ["crash n1,n2,n3"]),
-        (["y"], ["crash n1,n2,n3"]),
+        pytest.param(["y"], ["crash n1,n2,n3"], marks=pytest.mark.exhaustive),
         (["j", "y"], ["crash n1,n2,n3"]),
     ],
     ids=["enter keeps it", "escape", "n", "tab, enter", "right, enter", "y", "another key, then y"],
 )
-async def test_what_loses_the_quorum_is_asked_first(keys: list[str], asked: list[str]) -> None:
+async def test_quorum_loss_needs_confirmation(keys: list[str], asked: list[str]) -> None:
     async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         await pilot.pause()
@@ -52,7 +53,7 @@ async def test_what_loses_the_quorum_is_asked_first(keys: list[str], asked: list
         assert session.asked == asked
 
 
-async def test_a_wipe_wants_the_name_written_out() -> None:
+async def test_wipe_requires_typing_the_node_name() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press(":", *"wipe", "space", *"n3", "enter")
         await pilot.pause()
@@ -69,7 +70,7 @@ async def test_a_wipe_wants_the_name_written_out() -> None:
         assert session.asked == ["wipe n3"]
 
 
-async def test_what_lies_below_a_dialog_goes_on() -> None:
+async def test_screen_keeps_updating_below_a_dialog() -> None:
     async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
         session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
@@ -118,8 +119,8 @@ async def test_help_search_finds_an_action_and_enter_runs_it() -> None:
         assert isinstance(app.screen, ModeScreen)
 
 
-async def test_a_word_typed_right_after_the_question_mark_is_a_word_of_the_list_and_no_keys() -> None:
-    """A busy machine hands them over in one go: none may act on the lab below."""
+async def test_keys_typed_right_after_question_mark_go_to_the_help_search() -> None:
+    """On a busy machine the keys arrive in one batch. None may act on the lab below."""
     async with dashboard(size=(80, 24)) as (app, session, pilot):
         for character in "?xkill":
             app.post_message(events.Key("question_mark" if character == "?" else character, character))
@@ -128,7 +129,7 @@ async def test_a_word_typed_right_after_the_question_mark_is_a_word_of_the_list_
         assert session.asked == []
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 50)])
+@pytest.mark.parametrize("size", exhaustive_except([(80, 24), (120, 36), (200, 50)], [(80, 24), (120, 36)]))
 async def test_tab_switches_between_keys_and_the_legend_of_the_current_screen(size: tuple[int, int]) -> None:
     async with dashboard(size=size) as (app, _, pilot):
         await pilot.press("2", "question_mark", "tab")
@@ -164,7 +165,7 @@ async def test_help_keeps_the_selection_in_view_and_treats_letters_as_search_tex
         assert session.asked == []
 
 
-async def test_until_the_first_command_one_line_says_how_to_begin(tmp_path: Path) -> None:
+async def test_first_run_hint_is_shown_until_the_first_command(tmp_path: Path) -> None:
     hint = "New here? p then enter partitions the network. ? shows all keys."
     for seen in (True, False):
         config = merged_config({}, {}, None, tmp_path)
@@ -184,7 +185,7 @@ async def test_until_the_first_command_one_line_says_how_to_begin(tmp_path: Path
             assert hint not in text_of(app, "status")
 
 
-async def test_the_palette_does_what_a_key_does() -> None:
+async def test_palette_runs_the_same_action_as_the_key() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("ctrl+p")
         await pilot.pause()
@@ -200,7 +201,7 @@ async def test_the_palette_does_what_a_key_does() -> None:
 @pytest.mark.parametrize(
     ("keys", "asked"), [("H", ["heal"]), ("x", ["crash n1"]), (["p", "enter"], ["partition n3,n4 | rest"])]
 )
-async def test_whoever_looks_at_a_node_can_act_at_once(keys: str | list[str], asked: list[str]) -> None:
+async def test_inspector_forwards_action_keys(keys: str | list[str], asked: list[str]) -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("enter")
         await painted(pilot)

@@ -48,20 +48,20 @@ def test_disarmed_keys_are_grey_and_repairs_are_not() -> None:
     assert "Undo" not in grey
 
 
-def test_an_observer_sees_no_key_that_asks() -> None:
+def test_observer_sees_no_command_keys() -> None:
     written = text(key_rows(MODES, UiState(observer=True), 200)[0])
     assert "Crash" not in written
     assert "Zoom" in written
 
 
 @pytest.mark.parametrize(("debugged", "keys"), [("", "dvu"), ("living", "␣du"), ("recorded", "")])
-def test_in_the_debugger_stand_the_keys_that_can_do_something_with_this_run(debugged: str, keys: str) -> None:
+def test_debugger_shows_only_keys_that_apply_to_the_run(debugged: str, keys: str) -> None:
     written = text(key_rows(MODES, ui_state(DebuggerState(source=debugged), screen="time", lab=False), 80)[0])
     shown = {"␣": "space Resume", "d": "d Drop", "v": "v Compare", "u": "u Undo"}
     assert "".join(key for key, label in shown.items() if f" {label} " in written) == keys
 
 
-def test_the_key_of_toggles_is_there_only_where_one_can_be_turned() -> None:
+def test_setting_key_is_shown_only_if_a_setting_can_change() -> None:
     assert "t Setting" in text(key_rows(MODES, UiState(screen="run"), 200)[0])
     assert "t Setting" not in text(key_rows(MODES, ui_state(screen="run", cold=True), 200)[0])
 
@@ -93,7 +93,7 @@ def test_a_small_terminal_shows_what_t_would_set(turn: str, said: str) -> None:
     ],
     ids=["list", "over", "going"],
 )
-def test_on_a_small_terminal_the_keys_are_those_that_do_something_now(ui: UiState, keys: str) -> None:
+def test_small_terminal_shows_only_applicable_keys(ui: UiState, keys: str) -> None:
     assert [key.strip() for key in re.split("  +", text(key_rows(MODES, ui, 80)[0]).strip())] == keys.split("|")
 
 
@@ -130,7 +130,7 @@ def test_the_status_never_wraps(width: int) -> None:
     assert len(text(status_rows(healthy(), ui, width)[0])) <= width
 
 
-def test_the_caret_stands_on_its_sign() -> None:
+def test_caret_highlights_its_character() -> None:
     (row,) = prompt_rows(Prompt(":", ":", "cut n1", at=4), 40, 1)
     assert [part for part, style in row if style == "prompt+caret"] == ["n"]
     (row,) = prompt_rows(Prompt(":", ":", "cut"), 40, 1)
@@ -138,13 +138,13 @@ def test_the_caret_stands_on_its_sign() -> None:
 
 
 @pytest.mark.parametrize(("verb", "label"), [("run:", "broken:"), ("write:", "alice writes:")])
-def test_what_is_typed_to_a_run_can_be_read(verb: str, label: str) -> None:
+def test_run_prompt_shows_the_typed_text(verb: str, label: str) -> None:
     (row,) = prompt_rows(Prompt(verb, label, "pause w1"), 60, 1)
     assert "".join(text for text, _ in row).strip() == f"{label} pause w1"
 
 
 @pytest.mark.parametrize("at", [0, 40, 119, 120])
-def test_the_caret_is_in_sight_in_a_long_line(at: int) -> None:
+def test_caret_stays_visible_in_a_long_line(at: int) -> None:
     row = prompt_rows(Prompt(":", ":", "x" * 120, at=at), 40, 1)[0]
     column = 0
     for part, style in row:
@@ -156,7 +156,7 @@ def test_the_caret_is_in_sight_in_a_long_line(at: int) -> None:
     assert column < 40
 
 
-def test_no_side_of_a_cut_is_missing_from_the_preview() -> None:
+def test_preview_shows_every_side_of_a_partition() -> None:
     rows = prompt_rows(Prompt("cut", "cut", "", hints("A  n1", "B  n2", "C  n3")), 60, 3)
     assert [text(row).strip() for row in rows[1:]] == ["A  n1", "B  n2   C  n3"]
 
@@ -179,7 +179,7 @@ def test_preview_row_shared_with_a_caution_is_highlighted():
     assert prompt_rows(Prompt("cut", "cut", "", sides), 60, 3)[1:] == [((" A", "text"),), ((" B   C", "warn"),)]
 
 
-def test_what_was_just_over_stands_beside_the_target_as_much_of_it_as_fits() -> None:
+def test_status_shows_as_much_of_a_recent_anomaly_as_fits() -> None:
     at_us = healthy().now_us
     view = fold_all(
         healthy(),
@@ -197,7 +197,7 @@ def test_what_was_just_over_stands_beside_the_target_as_much_of_it_as_fits() -> 
 @pytest.mark.parametrize(
     ("slug", "offered"), [("stale-lock-holder", True), ("bloom-skips-urls", False), ("rate-limit-bypass", False)]
 )
-def test_by_hand_is_offered_only_where_something_would_strike(slug: str, offered: bool) -> None:
+def test_manual_run_is_offered_only_for_incidents_with_faults(slug: str, offered: bool) -> None:
     ui = with_existing_run_choices(ui_state(screen="incidents", slug=slug), IncidentView(card=card_of(entry(slug))))
     assert ("Manual" in "".join(text for text, _ in key_rows(MODES, ui, 120)[0])) is offered
 
@@ -210,7 +210,7 @@ def test_all_commands_are_offered_in_whole_words() -> None:
     assert max(map(len, offered)) <= 120
 
 
-def test_a_list_that_has_no_room_ends_with_a_whole_word() -> None:
+def test_truncated_list_ends_with_a_whole_word() -> None:
     words = ["cut", "isolate", "throttle"] * 12
     (_, *offered) = [text(row) for row in prompt_rows(Prompt(":", ":", "", hints("  ".join(words))), 60, 3)]
     *shown, more = " ".join(offered).split()
@@ -222,13 +222,13 @@ def test_a_list_that_has_no_room_ends_with_a_whole_word() -> None:
     ("last", "short"),
     [("as it happened (broken)", "as it happened"), ("idempotency=on for the next broken run", "idempotency=on")],
 )
-def test_what_was_done_last_in_a_run_is_whole_at_every_width(last: str, short: str) -> None:
+def test_last_action_of_a_run_is_never_truncated(last: str, short: str) -> None:
     ui = ui_state(screen="run", process="refund-worker", toggle="idempotency", last=StatusText(last, short))
     told = [text(incident_status_rows(IncidentView(), ui, width)[0]) for width in (80, 120)]
     assert [row.partition("last ")[2] for row in told] == [short, last]
 
 
-def test_beside_a_long_setting_what_was_done_last_is_whole_and_the_key_t_names_the_setting() -> None:
+def test_status_omits_a_long_setting_so_that_the_last_action_fits() -> None:
     ui = ui_state(
         screen="run",
         process="auditor-1",
@@ -240,7 +240,7 @@ def test_beside_a_long_setting_what_was_done_last_is_whole_and_the_key_t_names_t
     assert told[1] == " target auditor-1, broken run   setting inconsistency_metric   last as it happened (broken)"
 
 
-def test_in_little_room_a_warning_is_whole_and_the_usage_makes_room() -> None:
+def test_warning_displaces_usage_in_a_small_preview() -> None:
     warning = "None of the 5 voters can store then, and 3 must. No write can commit until the fault ends."
     usage = "disk T slow 200ms | hang | fail — Make the nodes' disks slow, hang or fail."
     prompt = Prompt(":", ":", "", (PreviewLine(warning, "warning"), PreviewLine(usage)))
@@ -249,7 +249,7 @@ def test_in_little_room_a_warning_is_whole_and_the_usage_makes_room() -> None:
     assert wide[1:] == [warning, usage]
 
 
-def test_what_undo_would_end_is_told_without_its_effect_where_both_do_not_fit() -> None:
+def test_undo_hint_omits_the_effect_if_it_does_not_fit() -> None:
     ui = ui_state(
         last=StatusText("cut n1,n2 | rest"),
         undo=StatusText("cut n1,n2 | n3,n4,n5 (the links carry messages again)", "cut n1,n2 | n3,n4,n5"),

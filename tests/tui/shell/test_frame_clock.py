@@ -35,7 +35,7 @@ def test_many_changes_share_a_frame(time: VirtualTime) -> None:
     assert min(gaps) >= 1 / FPS - 1e-9
 
 
-def test_counters_get_fewer_frames_and_what_happens_does_not_wait_for_them(time: VirtualTime) -> None:
+def test_counter_updates_are_throttled_without_delaying_events(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     for _ in range(1000):
@@ -71,7 +71,7 @@ def test_the_last_change_is_never_lost(time: VirtualTime) -> None:
     assert len(painted) == 2
 
 
-def test_frames_come_less_often_while_nobody_looks(time: VirtualTime) -> None:
+def test_frame_rate_drops_while_unfocused(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     frames.focus(False)
@@ -81,7 +81,7 @@ def test_frames_come_less_often_while_nobody_looks(time: VirtualTime) -> None:
     assert FPS_UNFOCUSED - 1 <= len(painted) <= FPS_UNFOCUSED + 1
 
 
-def test_a_key_does_not_wait_for_telemetrys_next_slot(time: VirtualTime) -> None:
+def test_key_press_is_painted_before_the_next_telemetry_frame(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     frames.request()
@@ -95,7 +95,7 @@ def test_a_key_does_not_wait_for_telemetrys_next_slot(time: VirtualTime) -> None
     assert len(painted) == 2, "the slot that was waited for is not painted a second time"
 
 
-def test_what_a_key_brought_about_does_not_wait_either(time: VirtualTime) -> None:
+def test_result_of_a_key_press_is_painted_early(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     frames.request(by_hand=True)
@@ -107,7 +107,7 @@ def test_what_a_key_brought_about_does_not_wait_either(time: VirtualTime) -> Non
     assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
 
 
-def test_what_nobody_asked_for_waits_like_all_telemetry(time: VirtualTime) -> None:
+def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     frames.request(by_hand=True)
@@ -118,7 +118,7 @@ def test_what_nobody_asked_for_waits_like_all_telemetry(time: VirtualTime) -> No
     assert FPS - 1 <= len(painted) - 1 <= FPS + 1
 
 
-def test_news_is_painted_as_soon_as_the_answer_to_a_key(time: VirtualTime) -> None:
+def test_urgent_event_is_painted_at_the_input_rate(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     frames.request()
@@ -139,7 +139,7 @@ def test_a_stopped_clock_paints_no_more(time: VirtualTime) -> None:
     assert painted == []
 
 
-def test_the_repeats_of_a_held_key_share_frames_and_the_last_is_seen_soon(time: VirtualTime) -> None:
+def test_key_repeats_share_frames_and_the_last_is_painted_promptly(time: VirtualTime) -> None:
     painted: list[float] = []
     frames = clock(time, painted)
     for _ in range(30):

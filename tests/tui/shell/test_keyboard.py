@@ -1,4 +1,4 @@
-"""Keys that only change the screen, and those that mean nothing."""
+"""Dispatch of screen keys and unbound keys."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def test_timeline_digit_reports_a_session_without_messages() -> None:
     assert bench.store.ui.screen == "raft"
 
 
-def test_a_key_that_means_nothing_says_so_to_its_caller() -> None:
+def test_unbound_key_returns_false() -> None:
     bench = Bench()
     assert not bench.keyboard.press("f12")
     assert bench.keyboard.press("q")

@@ -16,23 +16,23 @@ FILLING = {"T": "n1,n2", "sides": "n1 | rest", "seconds": 3, "workload": "on"}
 
 
 @pytest.mark.parametrize("action", [a for a in MODES.actions if a.text], ids=lambda a: a.name)
-def test_every_template_is_a_line_of_the_grammar(action: Action) -> None:
+def test_every_action_template_parses(action: Action) -> None:
     parse(action.text.format_map(FILLING))
 
 
 @pytest.mark.parametrize("choice", [c for menu in MENUS.values() for c in menu], ids=lambda c: c.text)
-def test_every_choice_of_a_menu_is_a_line_of_the_grammar(choice: object) -> None:
+def test_every_menu_choice_parses(choice: object) -> None:
     parse(choice.text.format_map(FILLING))  # type: ignore[attr-defined]
 
 
 @pytest.mark.parametrize("ui", [ARMED, OBSERVER], ids=["operator", "observer"])
-def test_no_key_means_two_things(ui: UiState) -> None:
+def test_no_key_is_bound_twice(ui: UiState) -> None:
     keys = [key for action in keys_in_scope(ui) if action.who != "replay" for key in action.keys]
-    # `end` is the newest line, and in a recording its end; no other key is declared twice for one seat.
+    # `end` jumps to the newest line, or to the end of a recording. No other key is declared twice for one role.
     assert sorted(keys) == sorted(set(keys))
 
 
-def test_a_recordings_keys_come_before_those_of_a_lab() -> None:
+def test_replay_keys_take_precedence_over_lab_keys() -> None:
     assert MODES.for_key("space", REPLAY) is MODES.by_name["play"]
     assert MODES.for_key("space", ARMED) is MODES.by_name["mark"]
 
@@ -47,7 +47,7 @@ def test_a_recordings_keys_come_before_those_of_a_lab() -> None:
         (UiState(screen="time"), "up"),
     ],
 )
-def test_k_goes_up_wherever_there_are_no_disks_to_break(ui: UiState, name: str) -> None:
+def test_k_moves_up_where_the_disk_key_is_unavailable(ui: UiState, name: str) -> None:
     action = MODES.for_key("k", ui)
     assert action is not None
     assert action.name == name
@@ -58,22 +58,22 @@ def test_danger_comes_from_the_verb_under_any_spelling() -> None:
     assert MODES.by_name["cut"].danger == BY_NAME["cut"].danger != "none"
 
 
-def test_a_disarmed_keyboard_keeps_what_cannot_harm() -> None:
+def test_disarmed_keyboard_allows_safe_actions() -> None:
     allowed = {a.name for a in MODES.actions if a.who == "operator" and a.allowed(DISARMED)}
     assert {"heal", "heal-all", "undo", "restart"} <= allowed
     assert not allowed & {"cut", "isolate", "pause", "crash", "degrade", "clock", "disk", "reset"}
 
 
-def test_disarmed_keys_are_still_there_to_be_shown_grey() -> None:
+def test_disarmed_keys_are_still_listed() -> None:
     assert MODES.by_name["crash"] in MODES.offered(DISARMED)
 
 
 @pytest.mark.parametrize("ui", [OBSERVER, REPLAY], ids=["observer", "recording"])
-def test_who_only_looks_has_no_key_that_asks(ui: UiState) -> None:
+def test_observer_has_no_key_that_sends_a_command(ui: UiState) -> None:
     assert [a.name for a in MODES.offered(ui) if a.who == "operator"] == []
     assert MODES.for_key("x", ui) is None
 
 
-def test_the_screens_that_exist_have_a_digit_each_and_no_other_digit_does_anything() -> None:
+def test_each_screen_has_a_digit_and_other_digits_are_unbound() -> None:
     assert {digit: MODES.for_key(digit, ARMED).name for digit in SCREENS} == SCREENS  # type: ignore[union-attr]
     assert [MODES.for_key(digit, ARMED) for digit in "0789"] == [None] * 4

@@ -1,4 +1,4 @@
-"""One line, and what each key does to it."""
+"""The effect of each key on a prompt line."""
 
 from __future__ import annotations
 
@@ -44,16 +44,16 @@ def typed(prompt: Prompt, *keys: str, offers: Sequence[str] = (), past: Sequence
         ("", -1, ("backspace", "delete", "left"), "", 0),
     ],
 )
-def test_a_line_is_edited(value: str, at: int, keys: tuple[str, ...], after: str, caret: int) -> None:
+def test_editing_keys_change_the_line(value: str, at: int, keys: tuple[str, ...], after: str, caret: int) -> None:
     prompt = typed(line(value, at), *keys)
     assert (prompt.value, prompt.caret) == (after, caret)
 
 
-def test_what_cannot_be_written_is_not_written() -> None:
+def test_unprintable_characters_are_ignored() -> None:
     assert prompt_after_key(line("cut"), "paste", " n1\x1b[31m\n | rest").value == "cut n1[31m | rest"
 
 
-def test_a_line_is_bounded() -> None:
+def test_line_length_is_limited() -> None:
     full = "x" * LINE_MAX
     assert typed(line(full), "y").value == full
 
@@ -71,12 +71,12 @@ def test_the_caret_is_always_within_the_line(keys: list[str]) -> None:
     [((), "cr"), (("crash",), "crash "), (("crash n1", "crash n2"), "crash n"), (("cream", "cut"), "cr")],
     ids=["nothing", "the only one", "what all share", "never less"],
 )
-def test_tab_writes_what_can_only_follow(offers: tuple[str, ...], after: str) -> None:
+def test_tab_completes_the_common_prefix(offers: tuple[str, ...], after: str) -> None:
     prompt = typed(line("cr"), "tab", offers=offers)
     assert (prompt.value, prompt.caret) == (after, len(after))
 
 
-def test_the_arrows_walk_through_earlier_lines() -> None:
+def test_arrows_navigate_the_history() -> None:
     past = ("isolate n1", "crash n2")
     seen = [
         typed(line(""), *keys, past=past).value
@@ -85,20 +85,20 @@ def test_the_arrows_walk_through_earlier_lines() -> None:
     assert seen == ["crash n2", "isolate n1", "isolate n1", "crash n2", ""]
 
 
-def test_what_is_being_written_stays_where_there_is_nothing_to_recall() -> None:
+def test_empty_history_keeps_the_current_text() -> None:
     assert typed(line("cut n1"), "up", "down").value == "cut n1"
     assert typed(line("cut n1"), "down", past=("heal",)).value == "cut n1"
 
 
 class Dialog(App[None]):
-    """The line in which a dialog wants a name written out: Textual's own."""
+    """An app with Textual's `Input`, which confirmation dialogs use."""
 
     def compose(self) -> ComposeResult:
         yield Input()
 
 
-async def test_the_keys_of_a_dialogs_line_do_the_same_here() -> None:
-    """Selecting and the clipboard are a dialog's alone."""
+async def test_editing_keys_match_textual_input() -> None:
+    """Only dialogs support selection and clipboard keys."""
     actions = {key: binding.action for binding in Input.BINDINGS for key in binding.key.split(",")}  # type: ignore[union-attr]
     dice = random.Random(7)
     async with Dialog().run_test() as pilot:

@@ -1,4 +1,4 @@
-"""With reduced motion the screen changes seldom, whatever happens, and in the end shows all of it."""
+"""Throttled panes update less often, but always reach the latest state."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tui.state import UiState
 
 
 def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, view: ClusterView | None = None) -> int:
-    """How often a pane changes in ten seconds in which every frame has news."""
+    """Count the updates of a pane over ten seconds in which every frame has a new view."""
     now_s, view, seen = 0.0, view or views.healthy(), list[ClusterView]()
     reduced = kind(lambda: now_s, MODES)
     for frame in range(10 * frames_per_s):
@@ -35,19 +35,19 @@ def changes(pane: str, frames_per_s: int, kind: type[Motion] = ReducedMotion, vi
     return len(seen)
 
 
-def test_figures_change_four_times_a_second_and_curves_once() -> None:
+def test_metrics_update_four_times_a_second_and_charts_once() -> None:
     for frames_per_s in (4, 12, 60):  # 60: with a key held down
         assert changes("nodes", frames_per_s) <= 40
         assert changes("metrics", frames_per_s) == 10
 
 
-def test_pairs_of_many_nodes_change_as_often_as_those_report() -> None:
+def test_large_matrices_update_at_the_report_rate() -> None:
     many = fifty()
     assert changes("phi", 12, Motion, many) == 20
     assert changes("nodes", 12, Motion, many) == changes("phi", 12, Motion) == 120
 
 
-def test_what_happened_among_many_nodes_is_shown_at_once() -> None:
+def test_new_events_bypass_the_matrix_throttle() -> None:
     motion, view = Motion(lambda: 0.0, MODES), fifty()
     assert motion.shown("phi", view) is view
     told = fold(view, e.Verdict("n1", view.now_us, "n2", True, 80, "phi", 900_000))
@@ -57,7 +57,7 @@ def test_what_happened_among_many_nodes_is_shown_at_once() -> None:
     assert motion.behind
 
 
-def test_a_world_that_stands_is_shown_at_once() -> None:
+def test_freeze_is_shown_immediately() -> None:
     reduced = ReducedMotion(lambda: 0.0, MODES)
     moving = views.healthy()
     assert reduced.shown("ribbon", moving) is moving
@@ -65,7 +65,7 @@ def test_a_world_that_stands_is_shown_at_once() -> None:
     assert reduced.shown("ribbon", still) is still
 
 
-async def test_what_was_held_back_is_there_in_the_end(tmp_path: Path) -> None:
+async def test_throttled_update_is_eventually_shown(tmp_path: Path) -> None:
     session = FakeSession()
     config = merged_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
     app = FaultlineApp(

@@ -1,10 +1,11 @@
-"""Painting reads what is known and chosen, and changes none of it: however often it happens, the dashboard is the same."""
+"""Painting has no side effects on the store."""
 
 from __future__ import annotations
 
 import pytest
 
 from cluster.telemetry.view import EMPTY
+from tests.marks import exhaustive_except
 from tests.tui.builders import SCREENS, ui_state
 from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.golden.kept_runs import incidents_at
@@ -18,7 +19,7 @@ from tui.modes.lab.mode import LabMode
 from tui.state import UiState
 
 
-@pytest.mark.parametrize("screen", [*SCREENS.values(), "run"])
+@pytest.mark.parametrize("screen", exhaustive_except([*SCREENS.values(), "run"], ["live", "run"]))
 async def test_painting_changes_nothing(screen: str) -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(screen=screen))
     app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
@@ -47,7 +48,7 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
         assert not playback.playing
 
 
-def test_what_is_chosen_exists_before_anything_is_painted() -> None:
+def test_selection_is_valid_before_the_first_frame() -> None:
     app = FaultlineApp(FakeSession(), EMPTY, ui_state(screen="run", pane=2, process="n1"))
     app.context.controller(IncidentsMode).runs.know(incidents_at(1.6))
     assert (
@@ -57,7 +58,7 @@ def test_what_is_chosen_exists_before_anything_is_painted() -> None:
     ) == ("canonical", "w1", True)
 
 
-async def test_whoever_leaves_gets_no_screen_again() -> None:
+async def test_no_screen_is_created_after_exit() -> None:
     async with dashboard() as (app, _, _):
         pass
     app.paint()

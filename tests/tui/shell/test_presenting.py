@@ -1,10 +1,11 @@
-"""`B`: the dashboard for a room, and back to what it was."""
+"""Entering and leaving presentation mode (`B`)."""
 
 from __future__ import annotations
 
 import pytest
 from textual.widgets._toast import Toast
 
+from tests.marks import exhaustive_except
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES
 from tests.tui.running_app import dashboard, painted, text_of
@@ -16,7 +17,7 @@ def shown(app: FaultlineApp) -> str:
     return "\n".join(strip.text for strip in app.screen._compositor.render_strips())
 
 
-async def test_one_pane_the_sentence_in_a_frame_and_the_keys_with_their_words() -> None:
+async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys() -> None:
     real = {name: MODES.load_selector(name) for name in ("narrator", "nodes")}
     async with dashboard(view=views.healthy(), selectors=real) as (app, session, pilot):
         at_work = shown(app)
@@ -37,8 +38,8 @@ async def test_one_pane_the_sentence_in_a_frame_and_the_keys_with_their_words() 
         assert shown(app).splitlines()[1:-2] == at_work.splitlines()[1:-2]
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36)])
-async def test_a_room_has_longer_to_read_and_reads_no_folders(size: tuple[int, int]) -> None:
+@pytest.mark.parametrize("size", exhaustive_except([(80, 24), (120, 36)], [(80, 24)]))
+async def test_toasts_for_an_audience_last_longer_and_omit_directories(size: tuple[int, int]) -> None:
     async with dashboard(size=size) as (app, _, pilot):
         await pilot.press("B")
         app.say("the text is in /home/ada/copied.txt")

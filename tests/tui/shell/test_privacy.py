@@ -1,4 +1,4 @@
-"""Before a room the dashboard tells what happens, and nothing of the machine or its user."""
+"""Presentation mode shows events, but no details of the machine or its user."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def shown(ui: UiState) -> str:
     return "\n".join("".join(text for text, _ in row) for row in rows)
 
 
-def test_no_user_process_or_seed_is_shown_to_a_room() -> None:
+def test_presentation_mode_hides_user_pid_and_seed() -> None:
     private = (USER[:10], str(PID), f"seed {VIEW.lab.seed}" if VIEW.lab else "")
     at_work, to_a_room = shown(ui_state()), shown(ui_state(presenting=True))
     assert [word for word in private if word not in at_work] == [], "they are there to be left out"
@@ -60,5 +60,5 @@ def test_no_user_process_or_seed_is_shown_to_a_room() -> None:
         ("pace 1/4: 3/5 can vote", "pace 1/4: 3/5 can vote"),
     ],
 )
-def test_a_file_is_named_without_its_folders(said: str, heard: str) -> None:
+def test_paths_are_reduced_to_file_names(said: str, heard: str) -> None:
     assert public_text(said) == heard

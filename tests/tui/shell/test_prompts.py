@@ -1,4 +1,4 @@
-"""Questions at the bottom of the screen: lines of commands with completion and history, menus, a filter."""
+"""Prompts: the command line with completion and history, menus, and the filter."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.tui.modes.lab.test_controller import Bench
 from tui.modes.lab.keys import MENUS
 
 
-def test_tab_completes_the_only_offer_and_shares_what_several_share() -> None:
+def test_tab_completes_a_unique_match_or_the_common_prefix() -> None:
     bench = Bench()
     bench.press("colon", *"iso", "tab")
     assert bench.prompt == "isolate "
@@ -16,7 +16,7 @@ def test_tab_completes_the_only_offer_and_shares_what_several_share() -> None:
     assert bench.prompt == "isolate followers "
 
 
-def test_a_line_is_explained_while_it_is_typed() -> None:
+def test_command_preview_updates_while_typing() -> None:
     bench = Bench()
     bench.press("colon")
     bench.type("crash all")
@@ -27,7 +27,7 @@ def test_a_line_is_explained_while_it_is_typed() -> None:
     assert any("n9" in line and tone == "warning" for line, tone in zip(bench.preview, bench.tones, strict=True))
 
 
-def test_a_bad_line_is_one_line_on_the_screen() -> None:
+def test_invalid_command_shows_a_one_line_error() -> None:
     bench = Bench()
     bench.press("colon")
     bench.type("explode n1")
@@ -54,7 +54,7 @@ def test_the_arrows_recall_earlier_lines() -> None:
 @pytest.mark.parametrize(
     "keys", [("p",), ("g",), *((menu_key,) for menu_key in "dck"), ("colon",), ("slash",)], ids="".join
 )
-def test_escape_leaves_every_prompt_without_a_trace(keys: tuple[str, ...]) -> None:
+def test_escape_closes_every_prompt_without_side_effects(keys: tuple[str, ...]) -> None:
     bench = Bench()
     before = bench.store.ui
     dashboard = bench.press(*keys)
@@ -65,7 +65,7 @@ def test_escape_leaves_every_prompt_without_a_trace(keys: tuple[str, ...]) -> No
 
 
 @pytest.mark.parametrize("menu", MENUS)
-def test_a_menu_waits_for_a_key_it_knows(menu: str) -> None:
+def test_menu_ignores_unknown_keys(menu: str) -> None:
     bench = Bench()
     bench.keyboard.do(menu)
     bench.press("z")
@@ -73,7 +73,7 @@ def test_a_menu_waits_for_a_key_it_knows(menu: str) -> None:
     assert bench.store.ui.prompt.verb == menu
 
 
-def test_a_filter_stays_after_enter_and_goes_with_escape() -> None:
+def test_enter_keeps_the_filter_and_escape_clears_it() -> None:
     bench = Bench()
     bench.press("slash", *"n3", "enter")
     assert bench.store.ui.filter == "n3"
@@ -81,7 +81,7 @@ def test_a_filter_stays_after_enter_and_goes_with_escape() -> None:
     assert bench.store.ui.filter == ""
 
 
-def test_a_line_in_any_letters_is_given_and_guarded_like_its_plain_form() -> None:
+def test_variant_spelling_is_submitted_and_confirmed_like_the_plain_command() -> None:
     bench = Bench()
     bench.press("colon")
     bench.type("PAUSE N1, n2 1,5 s")
@@ -95,7 +95,7 @@ def test_a_line_in_any_letters_is_given_and_guarded_like_its_plain_form() -> Non
     assert disarmed.dashboard.said == ["keyboard disarmed: press ! to arm it"]
 
 
-def test_what_repeats_is_asked_about_like_the_command_itself() -> None:
+def test_repeated_command_needs_the_same_confirmation() -> None:
     bench = Bench()
     bench.press("colon")
     bench.type("every 5s crash all")
@@ -104,7 +104,7 @@ def test_what_repeats_is_asked_about_like_the_command_itself() -> None:
     assert sentence.startswith("Quorum will be lost")
 
 
-def test_whoever_only_looks_has_a_line_for_what_the_screen_does_itself() -> None:
+def test_observer_can_run_shell_commands() -> None:
     bench = Bench(observer=True)
     bench.press("colon")
     assert bench.store.ui.prompt is not None

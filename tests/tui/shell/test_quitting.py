@@ -1,4 +1,4 @@
-"""Leaving: nothing is lost without a question, and the same key once more always leaves."""
+"""Quitting asks before it stops anything, and pressing the key again confirms."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def question(app: FaultlineApp) -> str:
 @pytest.mark.parametrize(
     "keys", [("q", "q"), ("ctrl+c", "ctrl+c"), ("q", "ctrl+c"), (":", "q", "enter", "q")], ids=" ".join
 )
-async def test_a_lab_that_would_end_is_named_first_and_the_key_once_more_leaves(keys: tuple[str, ...]) -> None:
+async def test_quit_asks_before_stopping_a_lab_and_a_second_press_confirms(keys: tuple[str, ...]) -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press(*keys[:-1])
         await painted(pilot)
@@ -38,7 +38,7 @@ async def test_a_lab_that_would_end_is_named_first_and_the_key_once_more_leaves(
         assert app._exit
 
 
-async def test_escape_stays() -> None:
+async def test_escape_cancels_quitting() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("q", "escape")
         await painted(pilot)
@@ -46,7 +46,7 @@ async def test_escape_stays() -> None:
         assert (app._exit, session.asked) == (False, [])
 
 
-async def test_k_leaves_only_when_the_lab_says_that_it_is_kept() -> None:
+async def test_k_quits_only_after_the_lab_confirms_keep() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("q", "k")
         await painted(pilot)
@@ -66,7 +66,7 @@ async def test_k_leaves_only_when_the_lab_says_that_it_is_kept() -> None:
     ],
     ids=["an observer", "a kept lab", "another operator", "a lab that is over"],
 )
-async def test_where_nothing_ends_nothing_is_asked(ui: UiState, event: e.Event | None) -> None:
+async def test_quit_does_not_ask_if_nothing_would_stop(ui: UiState, event: e.Event | None) -> None:
     session = FakeSession(observer=ui.observer)
     async with dashboard(ui, session=session) as (app, _, pilot):
         if event is not None:
@@ -86,7 +86,7 @@ async def test_another_observer_does_not_keep_a_lab() -> None:
         assert "The lab will stop" in question(app)
 
 
-async def test_a_recording_is_left_at_once() -> None:
+async def test_replay_quits_without_confirmation() -> None:
     playback = FakePlayback([lab(5, 5), *up(5)])
     async with dashboard(UiState(mode="REPLAY", paused=True), session=playback, view=playback.initial) as (
         app,
@@ -121,8 +121,8 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         assert app._exit
 
 
-async def test_a_screen_that_comes_late_does_not_take_the_question_away() -> None:
-    """As when `3` and `q` are pressed in one burst: the question stays, and what was chosen comes up behind it."""
+async def test_late_screen_switch_does_not_replace_the_dialog() -> None:
+    """If `3` and `q` arrive together, the dialog stays open and the screen switches afterwards."""
     async with dashboard() as (app, _, pilot):
         app.keyboard.press("3", "3")
         app.paint()
@@ -134,7 +134,7 @@ async def test_a_screen_that_comes_late_does_not_take_the_question_away() -> Non
         assert app.screen is app._screens["gossip"]
 
 
-async def test_a_key_that_answers_nothing_is_told_which_do() -> None:
+async def test_unknown_key_shows_the_valid_keys() -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press("q", "x")
         await painted(pilot)

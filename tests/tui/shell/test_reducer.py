@@ -17,7 +17,7 @@ AMONG = ("n3", "n1", "n2")
     [("n1", 1, "n2"), ("n1", -1, "n3"), ("n2", 1, "n2"), ("n3", -1, "n3"), ("n9", 1, "n3")],
     ids=["down", "up", "at the end", "at the top", "from nowhere"],
 )
-def test_the_cursor_walks_along_the_rows_of_the_screen(start: str, by: int, end: str) -> None:
+def test_cursor_follows_the_displayed_row_order(start: str, by: int, end: str) -> None:
     assert r.reduce(ui_state(cursor=start), CursorMoved(by, AMONG)).of(LabState).cursor == end
 
 
@@ -25,7 +25,7 @@ def test_the_cursor_stays_where_there_are_no_rows() -> None:
     assert r.reduce(ui_state(cursor="n1"), CursorMoved(1, ())).of(LabState).cursor == "n1"
 
 
-def test_a_mark_is_set_and_taken_away() -> None:
+def test_mark_toggles() -> None:
     ui = r.reduce(ui_state(cursor="n2"), NodeMarked())
     assert ui.of(LabState).marked == ("n2",)
     assert r.reduce(ui, NodeMarked()).of(LabState).marked == ()
@@ -43,12 +43,12 @@ def test_the_digit_of_the_screen_goes_through_its_panes() -> None:
     assert r.reduce(ui, r.ScreenChosen("live", 3)).pane == 1
 
 
-def test_panes_go_round_both_ways() -> None:
+def test_pane_focus_wraps_in_both_directions() -> None:
     assert r.reduce(UiState(pane=1), r.PaneChosen(5, by=-1)).pane == 5
     assert r.reduce(UiState(pane=5), r.PaneChosen(5, by=1)).pane == 1
 
 
-def test_every_switch_comes_back() -> None:
+def test_toggling_twice_restores_the_state() -> None:
     switches = (
         (r.SwitchTurned("zoom"), 2),
         (r.SwitchTurned("armed"), 2),
@@ -63,7 +63,7 @@ def test_every_switch_comes_back() -> None:
         assert ui == UiState()
 
 
-def test_what_is_scrolled_goes_back_and_to_its_end_again() -> None:
+def test_scrolling_moves_back_and_returns_to_the_end() -> None:
     ui = r.reduce(UiState(), r.Scrolled(10))
     assert ui.scroll == 10
     assert r.reduce(ui, r.Scrolled(-30)) == UiState()
@@ -83,7 +83,7 @@ def test_a_filter_works_while_it_is_typed() -> None:
     assert (ui.filter, ui.scroll) == ("n", 0)
 
 
-def test_lines_given_are_remembered_once_and_not_for_ever() -> None:
+def test_history_is_deduplicated_and_bounded() -> None:
     ui = UiState()
     for number in range(HISTORY_MAX + 5):
         ui = r.reduce(ui, r.CommandGiven(f"pause n1 {number + 1}s"))
@@ -93,7 +93,7 @@ def test_lines_given_are_remembered_once_and_not_for_ever() -> None:
     assert ui.past[-1] == "pause n1 9s"
 
 
-def test_escape_takes_one_thing_at_a_time() -> None:
+def test_escape_closes_one_layer_at_a_time() -> None:
     bench = Bench(prompt=Prompt(":", ":"), zoom=True, filter="n1", marked=("n1",), scroll=5, follow=False)
     seen = []
     for _ in range(5):

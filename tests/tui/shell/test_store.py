@@ -18,7 +18,7 @@ def fault(number: int, by: str, text: str = "isolate n1", kind: str = "isolate")
     return e.FaultBegan(ZERO, number, kind, text, text, ("n1",), 0, by)
 
 
-def test_whoever_listens_hears_each_change_once() -> None:
+def test_listener_is_called_once_per_change() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
@@ -27,7 +27,7 @@ def test_whoever_listens_hears_each_change_once() -> None:
     assert len(heard) == 2
 
 
-def test_what_changes_nothing_tells_nobody() -> None:
+def test_no_op_does_not_notify_listeners() -> None:
     known = store()
     heard: list[int] = []
     known.listen(lambda: heard.append(1))
@@ -36,7 +36,7 @@ def test_what_changes_nothing_tells_nobody() -> None:
     assert heard == []
 
 
-def test_an_answer_goes_to_the_seat_and_request_that_asked() -> None:
+def test_response_is_matched_by_client_and_request() -> None:
     known = store()
     known.asked(7, "isolate n1")
     mine = e.CommandDone(ZERO, "me", 7, "isolate n1", True, "#4 isolate n1")
@@ -51,7 +51,7 @@ def test_an_answer_goes_to_the_seat_and_request_that_asked() -> None:
     assert known.feed((mine,)) == [], "an answer is given once"
 
 
-def test_a_refusal_is_kept_in_the_last_line() -> None:
+def test_rejection_stays_in_the_status_row() -> None:
     known = store()
     known.asked(1, "restart n1")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "restart n1", False, "n1 is running"),))
@@ -60,7 +60,7 @@ def test_a_refusal_is_kept_in_the_last_line() -> None:
     assert known.ui.last.failed
 
 
-def test_what_was_read_stays_in_the_last_line() -> None:
+def test_read_result_stays_in_the_status_row() -> None:
     known = store()
     known.asked(1, "get colour lease")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "get colour lease", True, "colour = blue (n1, revision 7)"),))
@@ -69,7 +69,7 @@ def test_what_was_read_stays_in_the_last_line() -> None:
     assert not known.ui.last.failed
 
 
-def test_commands_that_are_never_answered_do_not_pile_up() -> None:
+def test_pending_commands_are_bounded() -> None:
     known = store()
     for request in range(UNANSWERED_COMMANDS_MAX + 1):
         known.asked(request, "heal")
@@ -77,7 +77,7 @@ def test_commands_that_are_never_answered_do_not_pile_up() -> None:
     assert len(known.feed((e.CommandDone(ZERO, "me", UNANSWERED_COMMANDS_MAX, "heal", True, ""),))) == 1
 
 
-def test_undo_names_the_newest_fault_of_this_seat() -> None:
+def test_undo_names_the_newest_fault_of_this_client() -> None:
     known = store()
     known.feed((fault(1, "me"), fault(2, "me", "pause n1 for 3s", "pause"), fault(3, "you", "crash n1", "crash")))
     assert known.ui.of(LabState).undo.text.startswith("pause n1 for 3s (")
@@ -86,7 +86,7 @@ def test_undo_names_the_newest_fault_of_this_seat() -> None:
     assert known.ui.of(LabState).undo.text == ""
 
 
-def test_undo_says_what_it_cannot_bring_back() -> None:
+def test_undo_reports_what_it_cannot_restore() -> None:
     known = store()
     known.feed((fault(1, "me", "crash n1", "crash"),))
     assert "in-memory state is lost" in undo_text(known.view, "me").text
@@ -99,7 +99,7 @@ def test_cursor_and_marks_are_on_nodes_that_exist() -> None:
     assert known.ui.of(LabState).marked == ("n2",)
 
 
-def test_the_roster_is_the_truth_about_processes() -> None:
+def test_roster_determines_process_state() -> None:
     roster = roster_of(mock_up())
     assert roster.down == ("n12",)
     assert roster.paused == ("n11",)
@@ -109,21 +109,21 @@ def test_the_roster_is_the_truth_about_processes() -> None:
     assert ("n1", "n2") not in roster.severed
 
 
-def test_a_dead_leader_leads_nobody() -> None:
+def test_dead_node_is_not_the_leader() -> None:
     known = store()
     assert roster_of(known.view).leader == "n3"
     known.feed((e.ProcessChanged(known.view.now_us, "n3", "down", 0, 1, "SIGKILL (crash #1)"),))
     assert roster_of(known.view).leader is None
 
 
-def test_a_cut_puts_a_fault_of_someone_else_on_the_screen_but_not_into_undo() -> None:
+def test_partition_by_another_client_is_shown_but_not_undoable() -> None:
     known = store()
     known.feed(tuple(cut(ZERO, 1, ("n1", "n2"), ("n3", "n4", "n5"))))
     assert 1 in known.view.faults
     assert known.ui.of(LabState).undo.text == ""
 
 
-def test_the_sign_of_a_recording_goes_out_with_it() -> None:
+def test_recording_indicator_clears_when_recording_stops() -> None:
     known = store(recording=True)
     known.feed((e.CommandDone(ZERO, "you", 1, "heal 9", False, "#9 is not in force"),))
     known.feed(

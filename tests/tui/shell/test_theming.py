@@ -1,4 +1,4 @@
-"""The theme follows the terminal's ground until somebody chooses one."""
+"""The theme follows the terminal's background until the user chooses one."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.shell.theme_picker import ThemesScreen
 from tui.state import UiState
 
 
-async def test_it_fits_the_ground_until_a_theme_is_chosen(tmp_path: Path) -> None:
+async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) -> None:
     config = merged_config({}, {}, None, tmp_path)
     app = FaultlineApp(
         FakeSession(),
@@ -40,14 +40,14 @@ async def test_it_fits_the_ground_until_a_theme_is_chosen(tmp_path: Path) -> Non
     assert merged_config({}, {}, None, tmp_path).of("theme") == "auto"
 
 
-async def test_a_theme_that_was_asked_for_stays_whatever_the_terminal_is_like() -> None:
+async def test_explicit_theme_ignores_the_background() -> None:
     app = FaultlineApp(FakeSession(), healthy(), UiState(), theme="nord")
     async with app.run_test():
         app.ground(True)
         assert app.theme == "nord"
 
 
-async def test_whoever_runs_through_the_list_waits_only_for_the_theme_where_the_cursor_rests() -> None:
+async def test_picker_previews_only_the_theme_where_the_cursor_rests() -> None:
     app, worn = FaultlineApp(FakeSession(), healthy(), UiState()), list[str]()
     async with app.run_test() as pilot:
         screen = ThemesScreen(["one", "two", "three", "four"], "one", worn.append)

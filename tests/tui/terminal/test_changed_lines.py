@@ -1,4 +1,4 @@
-"""What is written of a picture: lines of panes as they are, and Textual's own update where something lies over them."""
+"""Changed pane lines are written directly, and Textual renders the frame if a pane is covered."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def picture(app: FaultlineApp) -> list[Strip]:
     return app.screen._compositor.render_strips()
 
 
-async def test_lines_that_changed_make_the_picture_of_before_that_of_now(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_changed_lines_turn_the_previous_frame_into_the_current_one(monkeypatch: pytest.MonkeyPatch) -> None:
     async with dashboard(view=views.healthy(), selectors=REAL) as (app, _, pilot):
         written: list[object] = []
         seen = picture(app)
@@ -40,7 +40,7 @@ async def test_lines_that_changed_make_the_picture_of_before_that_of_now(monkeyp
         assert [list(strip.simplify()) for strip in seen] == [list(strip.simplify()) for strip in picture(app)]
 
 
-async def test_what_lies_over_a_pane_stays_there(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_widget_over_a_pane_is_not_overwritten(monkeypatch: pytest.MonkeyPatch) -> None:
     async with dashboard(view=views.healthy(), selectors=REAL) as (app, _, pilot):
         app.say("read this")
         await painted(pilot)

@@ -13,7 +13,7 @@ from tui.terminal.driver import TerminalOutput, TerminalOutputDriver
 
 
 class Closed(io.StringIO):
-    """A terminal that is closed after so many writes."""
+    """A terminal that closes after a given number of writes."""
 
     def __init__(self, writes: int) -> None:
         super().__init__()
@@ -26,7 +26,7 @@ class Closed(io.StringIO):
         return super().write(text)
 
 
-def test_what_is_written_reaches_the_terminal() -> None:
+def test_output_reaches_the_terminal() -> None:
     told: list[str] = []
     file = io.StringIO()
     outlet = TerminalOutput(file, lambda: told.append("gone"))
@@ -35,7 +35,7 @@ def test_what_is_written_reaches_the_terminal() -> None:
     assert (file.getvalue(), told) == ("frame", [])
 
 
-def test_a_terminal_that_is_gone_is_told_once_and_swallows_the_rest() -> None:
+def test_closed_terminal_is_reported_once_and_later_output_is_discarded() -> None:
     told: list[str] = []
     file = Closed(writes=1)
     outlet = TerminalOutput(file, lambda: told.append("gone"))
@@ -46,12 +46,14 @@ def test_a_terminal_that_is_gone_is_told_once_and_swallows_the_rest() -> None:
 
 
 @pytest.mark.parametrize("signum", [signal.SIGCONT, signal.SIGTSTP])
-async def test_a_signal_waits_for_whoever_writes(signum: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A terminal that is closed sends one, and at any moment: who writes then holds the lock of what is to be written."""
+async def test_signal_handling_does_not_interrupt_a_write(
+    signum: signal.Signals, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A closing terminal can send a signal at any moment, even while a writer holds the output lock."""
     writes, heard, answered = False, [], asyncio.Event()
 
     def answer(driver: TerminalOutputDriver, *signalled: object) -> None:
-        heard.append("while somebody writes" if writes else "afterwards")
+        heard.append("during a write" if writes else "afterwards")
         answered.set()
 
     monkeypatch.setattr(TerminalOutputDriver, f"_{signum.name.lower()}_application", answer)

@@ -1,4 +1,4 @@
-"""To the shell only where one waits; the way there and back is tried in a real terminal (`tests/e2e/test_dashboard.py`)."""
+"""Suspending requires job control. `tests/e2e/test_dashboard.py` tests it in a real terminal."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 from tests.tui.running_app import dashboard, painted, toasts
 
 
-async def test_without_a_way_back_nobody_goes() -> None:
+async def test_suspend_is_rejected_without_job_control() -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press("ctrl+z")
         await painted(pilot)
@@ -23,7 +23,7 @@ async def test_without_a_way_back_nobody_goes() -> None:
     [({"start_new_session": True}, False), ({"process_group": 0}, True)],
     ids=["a session of its own", "a job"],
 )
-def test_who_could_bring_it_back(settings: dict[str, object], waits: bool) -> None:
+def test_job_control_detection(settings: dict[str, object], waits: bool) -> None:
     code = "from tui.terminal.suspend import shell_waits; print(shell_waits())"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, **settings)  # type: ignore[call-overload]
     assert done.stdout == f"{waits}\n"

@@ -1,4 +1,4 @@
-"""What the terminal's title says of the dashboard while nobody looks at it."""
+"""The content of the terminal title, and when it is written and restored."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ RUN = ui_state(screen="run", slug="stale-lock-holder")
     ],
     ids=["lab", "frozen", "room", "drill", "runs", "asks", "judged"],
 )
-def test_it_says_what_one_would_look_for(context: Context, said: str) -> None:
+def test_title_summarizes_the_current_state(context: Context, said: str) -> None:
     assert context.terminal_title() == said
 
 
-def test_it_is_written_when_it_changes_and_given_back() -> None:
+def test_title_is_written_on_change_and_restored() -> None:
     context = running_context(healthy(), ui_state())
     store = context.store
     written: list[str] = []

@@ -1,4 +1,4 @@
-"""The line of a recording's time, and the row of its chapter."""
+"""The replay timeline and the chapter row."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ def at(
 
 
 def line(position: Position, ui: UiState = PAUSED, cells: int = 51) -> str:
-    """Only the line itself."""
+    """Return the timeline without the speed and the times."""
     times = " 0:00.0 / 0:50.0 "
     (row,) = lines(line_rows(position, ui, cells + len(" ‖ 1× ") + len(times)))
     return row[len(" ‖ 1× ") :][:cells]
 
 
-def test_it_tells_who_led_when_and_where_chapters_begin() -> None:
+def test_timeline_shows_leader_terms_and_chapters() -> None:
     assert line(at(30)) == "▒▒1━━━━━━━━━━━━━━━━━┼▒2━━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌╌╌╌╌╌╌"
     assert style_of(line_rows(at(30), PAUSED, 80), "✖") == "bad"
 
 
-def test_ascii_has_a_sign_for_each() -> None:
+def test_timeline_has_an_ascii_form() -> None:
     shown = lines(line_rows(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
     assert shown == [" = 1x %%1=================+%2=======O---------x---------- 0:30.0 / 0:50.0"]
 
@@ -59,11 +59,11 @@ def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
 
 
 @pytest.mark.parametrize("width", [60, 80, 200])
-def test_it_takes_the_whole_width(width: int) -> None:
+def test_timeline_fills_the_width(width: int) -> None:
     assert [width_of(row) for row in line_rows(at(30), PAUSED, width)] == [width]
 
 
-def test_the_chapter_says_what_happened_and_what_comes_next() -> None:
+def test_chapter_row_shows_the_current_and_next_chapter() -> None:
     assert lines(chapter_rows(at(0), PAUSED, 120)) == [
         " 1 of 3  5 nodes start; n1 leads term 1   n  n1 is killed; n2 leads term 2 after 2.0 s without a leader"
     ]
@@ -72,20 +72,20 @@ def test_the_chapter_says_what_happened_and_what_comes_next() -> None:
     assert lines(chapter_rows(at(50, 3), PAUSED, 60)) == [" 3 of 3  acked is violated"]
 
 
-def test_what_was_stepped_to_takes_the_place_of_the_chapter() -> None:
+def test_stepped_event_replaces_the_chapter() -> None:
     ui = UiState(mode="REPLAY", paused=True, last=StatusText("event 3 of 99: vote given, n3"), filter="vote")
     assert lines(chapter_rows(at(25, 2), ui, 80)) == [" 2 of 3  filter vote  event 3 of 99: vote given, n3"]
 
 
-def test_a_recording_in_which_nothing_was_done_says_so() -> None:
+def test_recording_without_faults_is_labelled() -> None:
     calm = Position(0, 50 * SECOND, 1, Outline(CHAPTERS[:1], LED, calm=True))
     assert lines(chapter_rows(calm, PAUSED, 80)) == [
         " 1 of 1  5 nodes start; n1 leads term 1   no faults were injected"
     ]
 
 
-def test_during_a_search_the_line_shows_where_something_is_found() -> None:
-    """Also where a leader changes; a broken law stays, and chapters do not."""
+def test_timeline_shows_search_matches() -> None:
+    """Matches replace chapter marks and also show at leader changes. Violations stay visible."""
     hits = Hits((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, whole=True)
     assert line(replace(at(30), hits=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
 
@@ -100,6 +100,6 @@ def test_during_a_search_the_line_shows_where_something_is_found() -> None:
         (Hits(whole=True), "vote, no matches  "),
     ],
 )
-def test_it_is_said_how_often_the_filter_finds_something(hits: Hits | None, said: str) -> None:
+def test_filter_match_count_is_shown(hits: Hits | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
     assert f"filter {said}n1 is killed" in lines(chapter_rows(replace(at(25, 2), hits=hits), ui, 120))[0]

@@ -73,9 +73,7 @@ async def test_a_row_that_moves_is_not_painted_again(monkeypatch: pytest.MonkeyP
 
 @pytest.mark.parametrize("no_color", ["", "1"])
 @pytest.mark.parametrize("framed", [False, True])
-async def test_lines_are_what_textual_would_make_of_them(
-    framed: bool, no_color: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_lines_match_textual_rendering(framed: bool, no_color: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if no_color:
         monkeypatch.setenv("NO_COLOR", no_color)
     pane = RowPane("pane", SHEET, framed=framed)
@@ -92,7 +90,7 @@ async def test_lines_are_what_textual_would_make_of_them(
             assert [list(strip.simplify()) for strip in ours] == [list(strip.simplify()) for strip in theirs]
 
 
-async def test_rows_that_go_are_painted_over() -> None:
+async def test_removed_rows_are_cleared() -> None:
     pane = CountingPane()
     async with OnePane(pane).run_test(size=(20, 5)) as pilot:
         pane.show(plain("one", "two"))
@@ -115,8 +113,8 @@ async def test_a_frame_holds_rows_of_every_width() -> None:
 
 
 @pytest.mark.parametrize("framed", [False, True])
-async def test_what_a_terminal_would_obey_is_shown_as_a_sign(framed: bool) -> None:
-    """A recording that somebody sends may hold anything."""
+async def test_control_characters_are_made_visible(framed: bool) -> None:
+    """A recording from another user may contain anything."""
     pane = CountingPane(framed=framed)
     async with OnePane(pane).run_test(size=(20, 4)):
         pane.show([(("a\x1b[2Jb\n", ""), ("\u202ec\x9b\u00a0d\udcff", "dim"))])
@@ -124,7 +122,7 @@ async def test_what_a_terminal_would_obey_is_shown_as_a_sign(framed: bool) -> No
         assert width_of(((pane.render_line(int(framed)).text, ""),)) == 20
 
 
-async def test_a_title_too_long_is_cut_and_the_corner_stays() -> None:
+async def test_long_title_is_truncated_inside_the_border() -> None:
     pane = CountingPane(framed=True)
     async with OnePane(pane).run_test(size=(12, 3)):
         pane.show([], (("A VERY LONG TITLE", "title"),), (("and a foot", "dim"),))
@@ -149,14 +147,14 @@ async def test_too_many_rows_are_left_out() -> None:
         assert [line.strip("│ ") for line in pane.text_rows()[1:-1]] == ["a", "b", "c"]
 
 
-async def test_styles_bring_their_ground() -> None:
+async def test_styles_include_the_background() -> None:
     pane = CountingPane()
     async with OnePane(pane).run_test(size=(20, 2)):
         pane.show([(("★", "leader"), (" n1", "dim"))])
         assert all(segment.style is not None and segment.style.bgcolor is not None for segment in pane.render_line(0))
 
 
-async def test_only_ascii_goes_out_when_asked() -> None:
+async def test_plain_pane_writes_only_ascii() -> None:
     pane = CountingPane(framed=True)
     async with OnePane(pane).run_test(size=(30, 4)):
         pane.plain = True
@@ -165,7 +163,7 @@ async def test_only_ascii_goes_out_when_asked() -> None:
         assert all(set(line) - set("★●‖") <= set(map(chr, range(32, 127))) for line in lines), lines
 
 
-async def test_clicks_say_what_was_clicked() -> None:
+async def test_click_reports_the_row_and_position() -> None:
     pane = CountingPane()
     app = OnePane(pane)
     async with app.run_test(size=(20, 5)) as pilot:

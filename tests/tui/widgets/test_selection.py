@@ -1,4 +1,4 @@
-"""What was dragged over is pasted as text, not as a piece of a pane."""
+"""A mouse selection is copied as plain text, without the layout of its pane."""
 
 import pytest
 

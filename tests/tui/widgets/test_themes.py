@@ -48,7 +48,7 @@ def styles_of(rows: list[Row]) -> set[str]:
 
 
 def painted(view: ClusterView) -> Iterator[tuple[str, str]]:
-    """(pane, style name) of everything that the panes paint of a view, at two sizes, in colour and without."""
+    """Collect the (pane, style name) pairs that a view uses, at two sizes, with and without colour."""
     for name in PANES:
         rows_of = MODES.load_selector(name)
         for width, height in ((48, 14), (118, 40)):
@@ -67,7 +67,7 @@ def test_every_name_that_a_pane_uses_is_a_style(view: ClusterView) -> None:
 
 
 @pytest.mark.parametrize("name", STYLES)
-def test_every_name_of_the_panes_alphabet_is_a_style(name: str) -> None:
+def test_every_documented_style_name_is_defined(name: str) -> None:
     assert ThemeStyles(THEMES[0]).known(name)
 
 
@@ -95,7 +95,7 @@ def contrast_of(style: Style) -> float:
 
 
 def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str]:
-    """Names whose letters or signs do not stand out from their own ground; lines may have less, and grey keys and hatches need 3."""
+    """Return the styles with too little contrast. Lines are exempt; disabled keys and hatching need only 3."""
     least = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
     return [
         name for name in names if not name.startswith("phi.") and contrast_of(style_of(name)) < least.get(name, 4.5)
@@ -104,7 +104,7 @@ def too_pale(style_of: Callable[[str], Style], names: Iterable[str]) -> list[str
 
 @cache
 def written() -> frozenset[str]:
-    """Every style that the panes and the frame write with, and each of them under the cursor."""
+    """Return every style that panes and borders use, alone and under the cursor."""
     ui = ui_state(marked=("n1",), filter="x", last=StatusText("heal"), undo=StatusText("cut"))
     names = {style for view in VIEWS.values() for _, style in painted(view)}
     names |= styles_of(
@@ -121,24 +121,24 @@ def written() -> frozenset[str]:
 
 
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
-def test_letters_and_signs_stand_out_from_the_ground_they_stand_on(theme: Theme) -> None:
+def test_text_and_glyphs_have_enough_contrast(theme: Theme) -> None:
     assert too_pale(ThemeStyles(theme).style, written()) == []
 
 
-def test_a_pale_style_would_be_found() -> None:
+def test_contrast_check_detects_a_pale_style() -> None:
     assert too_pale(
         lambda name: Style.parse("#666666 on #000000" if name == "dim" else "white on black"), ("dim", "text")
     ) == ["dim"]
 
 
 @pytest.mark.parametrize("theme", ALL_THEMES, ids=lambda theme: theme.name)
-def test_suspicion_rises_from_the_ground_and_a_conviction_reads_like_a_word(theme: Theme) -> None:
+def test_suspicion_contrast_rises_and_conviction_is_readable(theme: Theme) -> None:
     levels = [contrast_of(ThemeStyles(theme).style(f"phi.{level}")) for level in range(len(CIVIDIS))]
     assert levels == sorted(levels)
     assert min(levels[7:]) >= 4.5
 
 
-def test_contrast_is_that_of_the_standard() -> None:
+def test_contrast_matches_wcag() -> None:
     assert contrast(Color.parse("#ffffff"), Color.parse("#000000")) == pytest.approx(21.0)
     assert contrast(Color.parse("#767676"), Color.parse("#ffffff")) == pytest.approx(4.54, abs=0.01)
 
@@ -151,7 +151,7 @@ def test_good_and_bad_differ_in_brightness_or_blue(theme: Theme) -> None:
 
 
 @pytest.mark.parametrize("name", ["phi.10", "phi.x", "phi.3/", "phi./3", "no-such-name"])
-def test_an_unknown_name_is_plain_and_can_be_found(name: str) -> None:
+def test_unknown_style_is_plain_and_detectable(name: str) -> None:
     sheet = ThemeStyles(THEMES[0])
     assert not sheet.known(name)
     assert sheet.style(name) == sheet.base

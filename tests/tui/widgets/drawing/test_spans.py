@@ -17,7 +17,7 @@ from tui.widgets.drawing.spans import (
 )
 
 
-def test_a_clipped_row_says_that_something_is_missing() -> None:
+def test_clipped_row_ends_with_an_ellipsis() -> None:
     row = (("leader", "leader"), (" n3 of term 8", ""))
     assert clip(row, 19) == row
     assert clip(row, 9) == (("leader", "leader"), (" n…", ""))
@@ -25,7 +25,7 @@ def test_a_clipped_row_says_that_something_is_missing() -> None:
     assert clip(row, 0) == ()
 
 
-def test_fit_cuts_both_ways_and_can_do_without_unicode() -> None:
+def test_fit_limits_width_and_height_and_translates_to_ascii() -> None:
     rows = [[("★ n3 ┃ φ…", "leader")], [("second", "")], [("third", "")]]
     assert fit(rows, 5, 2) == [(("★ n3…", "leader"),), (("seco…", ""),)]
     assert fit(rows, 20, 1, ascii=True) == [(("* n3 | p.", "leader"),)]
@@ -41,7 +41,7 @@ def test_a_sentence_that_is_too_long_ends_with_a_whole_clause() -> None:
     )
 
 
-def test_wrapped_text_stands_under_itself_and_ends_openly() -> None:
+def test_wrapped_text_has_a_hanging_indent_and_an_ellipsis() -> None:
     rows = wrapped("one two three four five six seven", 14, "good", lead="why ", lines_max=2)
     assert ["".join(text for text, _ in row) for row in rows] == ["why one two", "    three …"]
     assert all(width_of(row) <= 14 for row in rows)
@@ -64,7 +64,7 @@ def test_durations(span_us: int, text: str) -> None:
     assert duration(span_us) == text
 
 
-def test_the_clock_counts_from_the_opening() -> None:
+def test_clock_is_relative_to_the_start() -> None:
     assert clock(166_380_000, 5_000_000) == "02:41.3"
     assert clock(4_000_000, 5_000_000) == "00:00.0"
 
@@ -79,7 +79,7 @@ def test_lists_and_counts_are_english() -> None:
     assert count(2_015, "violation") == "2 015 violations"
 
 
-def test_a_bar_shows_that_something_is_not_nothing() -> None:
+def test_bar_shows_a_small_nonzero_share() -> None:
     assert bar(0, 4) == "    "
     assert bar(0.001, 4) == "▏   "
     assert bar(0.5, 4) == "██  "
@@ -87,7 +87,7 @@ def test_a_bar_shows_that_something_is_not_nothing() -> None:
     assert bar(0.5, 4, ascii=True) == "##  "
 
 
-def test_the_window_holds_its_focus() -> None:
+def test_window_contains_the_focus() -> None:
     assert list(window_around(3, 1, 5)) == [0, 1, 2]
     for focus in range(20):
         shown = window_around(20, focus, 6)
