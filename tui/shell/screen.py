@@ -151,7 +151,7 @@ class ModeScreen(CompleteFrames):
         self.settle(ui, self.crowd(view))
         if self.has_class("-tiny"):
             return self._bar("card").show(_too_small_rows(*self.size))
-        changed = self._paint_bars(view, ui, position)
+        changed = self._frame_rows(view, ui, position)
         panes = self.shown_panes()
         for place, pane in enumerate(panes):
             widget = self._bar(pane.name)
@@ -185,7 +185,8 @@ class ModeScreen(CompleteFrames):
             return (("z ", "key"), ("all panes", "dim"))
         return (("tab ", "key"), ("next pane", "dim")) if panes > 1 else ()
 
-    def _paint_bars(self, view: View, ui: UiState, position: Position | None) -> int:
+    def _frame_rows(self, view: View, ui: UiState, position: Position | None) -> int:
+        """Paint the bars around the panes, and return the number of changed lines."""
         changed = 0
         for name, selector in (("title", self.TITLE), ("pulse", self.PULSE)):
             bar = self._bar(name)
