@@ -1,4 +1,4 @@
-"""A run in the debugger, as its screen has it: the leader and a follower are cut off at one second, and the others elect another."""
+"""Sample debugger runs. By default, the leader and a follower are partitioned at 1 s and the rest elect a leader."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.modes.debugger.run import DebugRun
 
 
 def opened(setup: Setup = CUT) -> DebugRun:
-    """Nothing of it is played yet, and nothing is written."""
+    """Create a debugger run that has not started and writes no files."""
     return DebugRun(Debugger(setup, lambda name, data: None), f"seed {setup.seed}")
 
 

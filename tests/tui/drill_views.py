@@ -1,4 +1,7 @@
-"""A drill at its moments, over the pair of real runs that is kept: calm batches are the canonical one, struck ones the broken one."""
+"""Sample drill views for each phase of a drill.
+
+Baseline batches come from the recorded fixed run, and affected batches from the recorded broken run.
+"""
 
 from __future__ import annotations
 
@@ -30,13 +33,14 @@ BEAT_S = 20.0
 def seen(side: str) -> SeenBatch:
     observer = Observer(CARD)
     for told in kept().news[side]:
-        if isinstance(told, RecordLines) and not told.file.startswith("trace/kv"):  # servers that only the cure has
+        # Only the fixed variant has kv servers, so leave their traces out.
+        if isinstance(told, RecordLines) and not told.file.startswith("trace/kv"):
             observer.take(told)
     return observer.seen()
 
 
 def batches(states: str) -> tuple[Batch, ...]:
-    """A sign a batch: `✓` clean, `✖` ten violations, `▸` at work, and struck."""
+    """Build one batch per glyph: `✓` clean, `✖` ten violations, `▸` running and affected, `?` strained."""
     made = {
         "✓": ("clean", 0, "canonical"),
         "✖": ("harmed", 10, "broken"),
@@ -110,7 +114,7 @@ MOMENTS = {
 
 
 class StandingDrill:
-    """A drill that stands at a moment and takes note of what is given."""
+    """A fake drill that shows a fixed view and records the commands it receives."""
 
     def __init__(self, view: DrillView) -> None:
         self.view = view

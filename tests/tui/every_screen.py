@@ -1,4 +1,4 @@
-"""All that the screens of a lab would draw of a view, without a terminal: whatever cannot be drawn raises here."""
+"""Renders every lab pane without a terminal, so that a rendering error raises in the test."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PANES = sorted({pane.name for screen in SCREENS for pane in screen.PANES} | set(
 
 
 def drawn(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> None:
-    """Every pane of every screen, and the status; in every size when none is named."""
+    """Render every pane and the status line at the given sizes (default: all sizes)."""
     for width, height in sizes or SIZES:
         for name in PANES:
             assert len(pane_of(name)(view, ui, width, height)) <= height, name
@@ -34,7 +34,7 @@ def drawn(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> No
 
 
 def played(playback: Playback, size: tuple[int, int]) -> None:
-    """A recording from its beginning to its end, as the dashboard shows it, and a line back. Closes it."""
+    """Render a recording at its start, middle and end, step back by a line and a chapter, and close it."""
     with closing(playback.recording):
         store = running_context(playback.initial, ui_state(mode="REPLAY", observer=True)).store
         for part in (0.0, 0.5, 1.0):
@@ -47,5 +47,5 @@ def played(playback: Playback, size: tuple[int, int]) -> None:
 
 
 def memory_bytes() -> int:
-    """The most that this process has used."""
+    """Return the peak resident set size of this process."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

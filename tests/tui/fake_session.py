@@ -1,4 +1,4 @@
-"""Sessions for tests of the dashboard: they record what is asked, and tell what the test puts in."""
+"""Fake sessions for dashboard tests: they record commands and emit the events that the test supplies."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ from cluster.telemetry.view import EMPTY, ClusterView, LogLine
 
 
 class FakeSession:
-    """Records submitted lines; `tell` puts events on the way. Refuses as a live session does."""
+    """A session that records commands and emits the events that a test queues.
+
+    Like a live session, it rejects invalid commands and all commands from an observer.
+    """
 
     def __init__(self, *, observer: bool = False, name: str = "me") -> None:
         self.asked: list[str] = []
@@ -24,7 +27,7 @@ class FakeSession:
 
     async def submit(self, text: str) -> int:
         if self.observer:
-            raise UsageError("this seat observes: it gives no commands")
+            raise UsageError("an observer cannot send commands")
         parse(text)
         self.asked.append(text)
         return len(self.asked)
@@ -33,7 +36,7 @@ class FakeSession:
         self._events.put_nowait(events)
 
     def end(self, error: Exception | None = None) -> None:
-        """The lab is over, or is lost."""
+        """End the event stream, either normally or by raising `error`."""
         self._events.put_nowait(error)
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
@@ -50,7 +53,7 @@ class FakeSession:
 
 
 class FakeSearch:
-    """Finds all at once, when it is told to go on."""
+    """A search that finds all matches in its first step."""
 
     def __init__(self, events: list[Event], wanted: Callable[[LogLine], bool]) -> None:
         self.hits = Hits()
@@ -67,7 +70,7 @@ class FakeSearch:
 
 
 class FakePlayback(FakeSession):
-    """A recording of `events`, one per second, that stands still unless told to run."""
+    """A playback of `events`, one per second, that moves only on a seek or a step."""
 
     def __init__(self, events: Iterable[Event]) -> None:
         super().__init__(observer=True)

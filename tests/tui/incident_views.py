@@ -1,4 +1,4 @@
-"""Scenes of the incidents that draw their cluster, from a few records each: what a run of them looks like at its worst moment."""
+"""Sample runs of the incidents that have a cluster diagram, built from a few records at the height of the failure."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ Lines = list[tuple[str, dict[str, Any]]]
 
 
 def run_of(slug: str, lines: Lines, now_ms: int, workload: Any = ()) -> RunView:
-    """After so many milliseconds. A line is (file without its ending, record), its time in `ms`; they are told in any order."""
+    """Build a run as of `now_ms` from (file name without extension, record) pairs in any order, timed by `ms`."""
     card = load(slug).card
     first = opened(card, Params(slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), list(workload))
     told = [
@@ -43,7 +43,7 @@ def view_of(slug: str, run: RunView) -> IncidentView:
 
 
 def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:
-    """Before and after somebody turns fencing on in the broken run, where that no longer mends everything."""
+    """Return the views before and after fencing is enabled in the broken run, too late for a complete fix."""
     assert view.card is not None
     toggles = tuple(
         replace(one, late="holds taken before never expire") if one.name == "fencing" else one
@@ -63,7 +63,7 @@ def started(names: list[str], ms: int = -1_000) -> Lines:
 
 @cache
 def seedless() -> RunView:
-    """Incident 09: the only seed is down, one node asks for it, one has given up twice, and one is just being started again."""
+    """Incident 09: the only seed is down; one node is contacting it, one has given up twice, one is restarting."""
     lines = started([f"db{i}" for i in range(1, 10)])
     lines += [
         ("supervisor", {"ms": 1_000, "event": "exited", "process": name, "status": -15})
@@ -86,8 +86,7 @@ def seedless() -> RunView:
 
 @cache
 def removed(now_ms: int = 6_700) -> RunView:
-    """Incident 08: a node that stood still from 5.0 to 6.4 s was taken for dead, removed at 6.2, and is back at 6.9; another one is killed
-    at 18 s."""
+    """Incident 08: db3 pauses from 5.0 to 6.4 s, is removed at 6.2 s and rejoins at 6.9 s. db6 is killed at 18 s."""
     lines = started([f"db{i}" for i in range(1, 7)])
     events: list[tuple[int, str, dict[str, Any]]] = [
         (6_000, "db1", {"event": "store.verdict", "of": "db3", "dead": True}),
@@ -110,7 +109,7 @@ def removed(now_ms: int = 6_700) -> RunView:
 
 @cache
 def carts(count: int = 90) -> RunView:
-    """Incident 12: the first replica stands still and has every cart; the second one has ten of them, and customers open them all."""
+    """Incident 12: the first replica has every cart but is paused; the second has ten. Customers open all carts."""
     names = [f"cart-{i:02d}" for i in range(count)]
     lines = [*started(["db1", "db2", "db3"]), ("supervisor", {"ms": 10_500, "event": "stopped", "process": "db1"})]
     for replica, held in (("db1", names), ("db2", names[:10])):
@@ -123,7 +122,7 @@ def carts(count: int = 90) -> RunView:
 
 @cache
 def oceans_apart() -> RunView:
-    """Incident 10: of a hundred keys sixty are read differently on the two sides, and ten were read on one only."""
+    """Incident 10: of 100 keys, 60 have different values on the two sides and 10 were read on one side only."""
     reads: Lines = []
     for i in range(100):
         for dc, value in (("eu", "eu-1"), ("us", "us-1" if i < 60 else "eu-1")):
@@ -139,7 +138,7 @@ def oceans_apart() -> RunView:
 
 @cache
 def old_configuration() -> RunView:
-    """Incident 11: the first of five members is dead, and the fifth one, which hears of nothing, has given its services version 1."""
+    """Incident 11: kv1 is down, and kv5, which is out of date, has served version 1 to its clients."""
     members = [f"kv{i}" for i in range(1, 6)]
     lines = [*started(members[::-1]), ("supervisor", {"ms": 5_000, "event": "exited", "process": "kv1", "status": -9})]
     for name in members:
@@ -159,7 +158,7 @@ def old_configuration() -> RunView:
 
 @cache
 def profiles(seen: int = 30) -> RunView:
-    """Incident 21: fifty addresses and numbers are saved at once, by clocks two seconds apart; `seen` profiles have been looked at."""
+    """Incident 21: 50 profiles get concurrent updates under 2 s of clock skew; `seen` of them have been read."""
     users = [f"user-{i:02d}" for i in range(50)]
     lines: Lines = []
     for i, user in enumerate(users):
@@ -177,7 +176,7 @@ def profiles(seen: int = 30) -> RunView:
 def three_texts(
     alice: str = "GOOD MORNING the nistopped ght train ", others: str = "GOOD MORNING the night train stopped "
 ) -> RunView:
-    """Incident 23: alice has another text than bob and the server."""
+    """Incident 23: alice's text has diverged from bob's and the server's."""
     names = ["alice", "bob", "docs"]
     shown = {"alice": (alice, 4), "bob": (others, 0), "docs": (others, None)}
     lines = started(names)
@@ -189,7 +188,7 @@ def three_texts(
 
 @cache
 def oversold(now_ms: int = 10_000) -> RunView:
-    """Incident 22: twenty units are sold in Europe and fifteen in America; at 9 s the shops hear of each other."""
+    """Incident 22: Europe sells 20 units and America 15; the shops synchronize at 9 s."""
     sold = started(["europe", "america", "warehouse", "customers"])
     cut = {
         "ms": 1_500,
@@ -231,7 +230,7 @@ def oversold(now_ms: int = 10_000) -> RunView:
 
 @cache
 def storm(right: int = 17) -> RunView:
-    """Incident 24: four seconds after the last move `right` nodes have a right map, one has been killed, and one knows almost all."""
+    """Incident 24: 4 s after the last move, `right` nodes have a correct map, one nearly does, and one is down."""
     names = [f"n{i}" for i in range(1, 51)]
     lines = started([*names, "rollout", "c1", "c2", "c3", "c4"])
     lines.append(("supervisor", {"ms": 13_900, "event": "exited", "process": "n50", "status": -9}))

@@ -1,4 +1,4 @@
-"""The dashboard in a test, before a session that tells what the test wants."""
+"""Runs the dashboard against a fake session and inspects its panes."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ async def dashboard(
 
 
 async def painted(pilot: Pilot[None]) -> None:
-    """Wait until what was asked for stands on the screen: messages handled, and no frame due."""
+    """Wait until all messages are handled and no repaint is pending."""
     app = pilot.app
     assert isinstance(app, FaultlineApp)
     await wait_until_painted(app, pilot)

@@ -1,7 +1,4 @@
-"""Views for the Raft, Gossip and Faults panes, made the way real ones are: by folding events.
-
-`healthy(5)` · `mock_up()`, twelve nodes of which n4 leads a minority of an older term · `no_leader()` · `fifty()` · `fresh()`.
-"""
+"""Sample cluster views for the Raft, Gossip and Faults panes, built by folding events."""
 
 from __future__ import annotations
 
@@ -47,14 +44,14 @@ def lab(count: int, voters: int) -> e.LabOpened:
 
 
 def up(count: int, at_us: int = ZERO) -> list[e.Event]:
-    """Every process has started."""
+    """Return a start event for every node."""
     return [
         e.ProcessChanged(at_us, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(names(count), 1)
     ]
 
 
 def state(node: NodeId, at_us: int, count: int, **changes: object) -> e.NodeState:
-    """A follower of term 8 under n3 with 1204 committed entries that knows all `count` nodes well."""
+    """Build the state of a follower of n3 in term 8, with 1204 committed entries and `count` healthy members."""
     base = e.NodeState(
         node=node,
         at_us=at_us,
@@ -94,7 +91,7 @@ def beliefs(
     suspects: Iterable[NodeId] = (),
     behind: Mapping[NodeId, int] | None = None,
 ) -> tuple[e.Belief, ...]:
-    """What `observer` thinks of the others: fine, except for `suspects`; `behind` says by how many heartbeats it lags."""
+    """Build `observer`'s beliefs: all peers are healthy except `suspects`. `behind` is the lag in heartbeats."""
     suspected = set(suspects)
     lags = behind or {}
     return tuple(
@@ -113,14 +110,14 @@ def beliefs(
 
 
 def progress(followers: Mapping[NodeId, int], last: int, ack_age_us: int = 20 * MS) -> tuple[e.PeerProgress, ...]:
-    """A leader's table: follower -> match index."""
+    """Build a leader's progress table from each follower's match index."""
     return tuple(
         e.PeerProgress(node, match + 1, match, "replicate" if match >= last - 50 else "probe", ack_age_us)
         for node, match in followers.items()
     )
 
 
-# What a node without a vote reports of Raft.
+# The Raft fields of a non-voter's state.
 NO_LOG: dict[str, object] = {
     "role": "observer",
     "term": 0,
@@ -135,7 +132,7 @@ NO_LOG: dict[str, object] = {
 
 
 def leading(table: tuple[e.PeerProgress, ...], quorum_age_us: int) -> dict[str, object]:
-    """What makes a state a leader's."""
+    """Return the state fields that turn a follower into a leader."""
     return {"role": "leader", "progress": table, "quorum_age_us": quorum_age_us, "election_in_us": -1}
 
 
@@ -183,7 +180,7 @@ def cut_plan(sides: tuple[tuple[NodeId, ...], ...], fault: int, version: int = 1
 
 
 def cut(at_us: int, number: int, *sides: tuple[NodeId, ...], until_us: int = 0) -> list[e.Event]:
-    """A cut begins: the fault, and the plan with its sides."""
+    """Return the events that start a partition: the fault and the updated fault plan."""
     text = "cut " + " | ".join(",".join(side) for side in sides)
     targets = tuple(node for side in sides for node in side)
     return [
@@ -193,7 +190,7 @@ def cut(at_us: int, number: int, *sides: tuple[NodeId, ...], until_us: int = 0) 
 
 
 def mock_up() -> ClusterView:
-    """Twelve nodes, nine of them voters. n4 led term 7 and was cut off with a minority; n3 leads term 8. n11 is frozen, n12 dead."""
+    """Twelve nodes, nine voters. n4 led term 7 and is in a minority; n3 leads term 8. n11 is paused, n12 is down."""
     now = ZERO + 161_300 * MS
     base = ZERO + 158_114 * MS
     events: list[e.Event] = [lab(12, 9), *up(12)]
@@ -259,7 +256,7 @@ def mock_up() -> ClusterView:
 
 
 def no_leader() -> ClusterView:
-    """Five voters, two crashed and one frozen: n1 and n2 campaign in vain."""
+    """Five voters, two crashed and one paused: n1 and n2 campaign without a quorum."""
     view = healthy(5)
     now = view.now_us
     dead = [
@@ -289,12 +286,12 @@ def no_leader() -> ClusterView:
 
 
 def fresh() -> ClusterView:
-    """The lab has opened; nothing has been heard."""
+    """A lab that has just started, before any node has reported."""
     return fold_all(EMPTY, [lab(5, 5)])
 
 
 def fifty(voters: int = 5, *, split: bool = False) -> ClusterView:
-    """Fifty nodes; with `split` the last twenty are cut off."""
+    """Fifty nodes. With `split`, the last twenty are partitioned from the rest."""
     view = healthy(50, voters)
     if not split:
         return view
@@ -314,7 +311,7 @@ def fifty(voters: int = 5, *, split: bool = False) -> ClusterView:
 def spread(
     view: ClusterView, rounds: Mapping[int, Iterable[tuple[NodeId, NodeId]]], origin: NodeId = "n3", text: str = "hello"
 ) -> ClusterView:
-    """One rumour: round -> (learner, teller) pairs. Round 0 is the origin's own."""
+    """Add a rumour to `view`. `rounds` maps each round to (receiver, sender) pairs; round 0 is the origin's."""
     began = view.now_us
     events: list[e.Event] = [e.RumourLearned(origin, began, "rumour", origin, 9, origin, text)]
     for number, pairs in rounds.items():
@@ -329,7 +326,7 @@ def spread(
 
 
 def stopped_wave() -> ClusterView:
-    """The mock-up with a rumour of n3 that the cut stopped: seven of twelve know."""
+    """The twelve-node partition, in which a rumour from n3 has reached only the seven nodes on its side."""
     rounds = {
         1: [("n1", "n3"), ("n6", "n3")],
         2: [("n2", "n1"), ("n7", "n6"), ("n8", "n6")],
@@ -340,7 +337,7 @@ def stopped_wave() -> ClusterView:
 
 
 def full_wave(count: int = 50) -> ClusterView:
-    """Everyone learned within three rounds, each from somebody who knew."""
+    """A rumour that has reached every node within three rounds."""
     nodes = [node for node in names(count) if node != "n3"]
     first, second = nodes[:3], nodes[3:24]
     rounds = {
@@ -352,7 +349,7 @@ def full_wave(count: int = 50) -> ClusterView:
 
 
 def mended() -> ClusterView:
-    """Two faults are over: one by its own end, one by hand, which left a residue."""
+    """Two finished faults: a pause that expired, and a crash that was healed manually and lost in-memory state."""
     view = healthy()
     now = view.now_us
     events: list[e.Event] = [

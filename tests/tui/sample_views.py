@@ -1,8 +1,6 @@
-"""Realistic views for the selectors' tests, made the way real ones are: by folding events.
+"""Sample cluster views for pane tests, built by folding events.
 
-`build(Stage(...))` folds a whole lab; the named builders below are the situations that every pane must survive:
-`healthy` `fifty` `mock_up` `no_leader` `fresh` `one_way` `three_sides` `paused_leader` `crashed_leader` `crashed_follower`
-`quorum_lost` `gray_disk` `false_suspicion` `red_light` `healed` `isolated_leader` `frozen_world` `ring_cut`; `EMPTY` is in `view`.
+`build` creates a view from a description of the cluster. `ALL` lists the situations that every pane must render.
 """
 
 from __future__ import annotations
@@ -33,9 +31,15 @@ INVARIANTS = (
 
 
 class Stage(msgspec.Struct, frozen=True, kw_only=True):
-    """What a sample is to show. `leaders`: who believes it leads which term. `cuts`: directed links. `sides` cut all between them.
+    """The cluster state that a sample view shows.
 
-    `lonely`: these report a leader of an older term or none: they hear nobody. `doing`: role by node where it is not a follower.
+    Attributes:
+        stale: Nodes that still act as leader of the previous term.
+        roles: The role of each node that is not a follower.
+        sides: The sides of a partition.
+        one_way: Links that are blocked in one direction.
+        cut_pairs: Links that are blocked in both directions without splitting the cluster.
+        lost_at_us: When the last leader was lost, or 0 if there is a leader.
     """
 
     count: int = 5
@@ -43,11 +47,11 @@ class Stage(msgspec.Struct, frozen=True, kw_only=True):
     term: int = 8
     commit: int = 1204
     leader: NodeId | None = "n3"
-    stale: tuple[NodeId, ...] = ()  # believe that they lead the term before
+    stale: tuple[NodeId, ...] = ()
     roles: dict[NodeId, str] = {}
     sides: tuple[tuple[NodeId, ...], ...] = ()
     one_way: tuple[tuple[NodeId, NodeId], ...] = ()
-    cut_pairs: tuple[tuple[NodeId, NodeId], ...] = ()  # cut both ways, without making sides
+    cut_pairs: tuple[tuple[NodeId, NodeId], ...] = ()
     paused: tuple[NodeId, ...] = ()
     dead: tuple[NodeId, ...] = ()
     behind: dict[NodeId, int] = {}
@@ -56,7 +60,7 @@ class Stage(msgspec.Struct, frozen=True, kw_only=True):
     faults: tuple[e.FaultBegan, ...] = ()
     mistakes: tuple[str, ...] = ()
     cut_at_us: Micros = NOW - 3_200 * MS
-    lost_at_us: Micros = 0  # when the last leader was lost, 0 while there is one
+    lost_at_us: Micros = 0
     rate: int = 40
 
 
@@ -122,7 +126,7 @@ def plan_of(stage: Stage) -> FaultPlan:
 
 
 def _silent(stage: Stage, plan: FaultPlan) -> Callable[[NodeId, NodeId], bool]:
-    """Whether `subject`'s news cannot reach `observer`: it does not run, or stands on another side, or all it says is cut."""
+    """Return a predicate for whether `subject` is down, paused, muted or partitioned from `observer`."""
     sides = sides_of(plan, names(stage.count))
     side = {node: number for number, members in enumerate(sides) for node in members}
     muted = {
@@ -152,7 +156,7 @@ def _believes(
 
 
 def node_state(stage: Stage, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.NodeState:
-    """What `node` last said of itself."""
+    """Build the last state that `node` reported."""
     voters = names(stage.voters or min(stage.count, 5))
     role = stage.roles.get(node) or ("follower" if node in voters else "observer")
     leads = node == stage.leader or node in stage.stale
@@ -212,7 +216,7 @@ def node_state(stage: Stage, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.
 
 
 def build(stage: Stage) -> ClusterView:
-    """The whole story of a stage, folded."""
+    """Generate the events that lead to `stage` and fold them into a view."""
     nodes, plan = names(stage.count), plan_of(stage)
     story: list[e.Event] = [opened(stage)]
     story += [e.ProcessChanged(ZERO, node, "up", 4_000 + number, 1, "started") for number, node in enumerate(nodes, 1)]
@@ -246,7 +250,7 @@ def build(stage: Stage) -> ClusterView:
 
 
 def verdicts(stage: Stage, plan: FaultPlan) -> list[e.Event]:
-    """Who convicted whom, once the silence had lasted long enough."""
+    """Return the failure detector's convictions of unreachable nodes (at most 40)."""
     silent = _silent(stage, plan)
     pairs = [(o, s) for o in names(stage.count) for s in names(stage.count) if o != s and silent(o, s)]
     pairs = [(o, s) for o, s in pairs if o not in (*stage.dead, *stage.paused)]
@@ -254,7 +258,7 @@ def verdicts(stage: Stage, plan: FaultPlan) -> list[e.Event]:
 
 
 def series(stage: Stage, count: int = 120) -> tuple[Sample, ...]:
-    """A minute of samples that ends NOW, with a dip since the cut."""
+    """Build metric samples, 500 ms apart, that end at NOW and degrade after the fault."""
     samples = []
     for place in range(count):
         at_us = NOW - (count - 1 - place) * 500 * MS
@@ -286,7 +290,7 @@ def healthy(count: int = 5, voters: int = 0) -> ClusterView:
 
 
 def mock_up(voters: int = 12) -> ClusterView:
-    """Twelve nodes cut 7 | 5: n3 leads term 8, n4 still believes that it leads term 7, n11 is frozen, n12 is killed, n7 is slow."""
+    """Twelve nodes split 7 | 5: n3 leads term 8, n4 is the stale leader of term 7; n11 paused, n12 down, n7 slow."""
     return build(
         Stage(
             count=12,
@@ -309,7 +313,7 @@ def mock_up(voters: int = 12) -> ClusterView:
 
 
 def fifty(*, cut: bool = True) -> ClusterView:
-    """Fifty nodes, five of them voters; cut 28 | 22 with a stale leader on the small side unless `cut` is False."""
+    """Fifty nodes, five voters. With `cut`, they are split 28 | 22 with a stale leader on the smaller side."""
     nodes = names(50)
     if not cut:
         return build(Stage(count=50))
@@ -334,7 +338,7 @@ def fifty(*, cut: bool = True) -> ClusterView:
 
 
 def no_leader() -> ClusterView:
-    """Five nodes whose leader has just been killed; n2 campaigns, nobody leads yet."""
+    """Five nodes whose leader has just been killed; n2 is a candidate."""
     return build(
         Stage(
             leader=None,
@@ -347,19 +351,19 @@ def no_leader() -> ClusterView:
 
 
 def fresh() -> ClusterView:
-    """The lab has just opened: processes are starting, nothing has been reported."""
+    """A lab that has just started, before any node has reported."""
     stage = Stage()
     return fold_all(EMPTY, [opened(stage), *(e.ProcessChanged(ZERO, n, "starting", 0, 1, "started") for n in names(5))])
 
 
 def one_way() -> ClusterView:
-    """Nothing that the leader n3 says arrives; what the others say does."""
+    """An asymmetric partition: the leader n3 receives messages, but all that it sends are dropped."""
     pairs = tuple(("n3", node) for node in ("n1", "n2", "n4", "n5"))
     return build(Stage(one_way=pairs, faults=(fault(17, "cut", "cut n3 > n1,n2,n4,n5", names(5)),)))
 
 
 def three_sides() -> ClusterView:
-    """Nine voters in three groups of three: nobody has five."""
+    """Nine voters in three groups of three, so no group has a quorum."""
     sides = (("n1", "n2", "n3"), ("n4", "n5", "n6"), ("n7", "n8", "n9"))
     text = "cut n1,n2,n3 | n4,n5,n6 | n7,n8,n9"
     return build(
@@ -376,7 +380,7 @@ def three_sides() -> ClusterView:
 
 
 def paused_leader() -> ClusterView:
-    """n4 led term 7, was frozen, and n3 has taken over with term 8; n4 does not know."""
+    """n4 was paused as leader of term 7 and has not seen that n3 leads term 8."""
     return build(
         Stage(
             stale=("n4",), paused=("n4",), faults=(fault(18, "pause", "pause n4 for 5s", ("n4",), left_us=2 * SECOND),)
@@ -393,7 +397,7 @@ def crashed_follower() -> ClusterView:
 
 
 def quorum_lost() -> ClusterView:
-    """Three of five voters are dead."""
+    """Three of five voters are down."""
     return build(
         Stage(
             leader=None,
@@ -406,12 +410,12 @@ def quorum_lost() -> ClusterView:
 
 
 def gray_disk() -> ClusterView:
-    """The leader's disk hangs while its heartbeats go on."""
+    """The leader's disk hangs while its heartbeats continue."""
     return build(Stage(disks={"n3": "hang"}, faults=(fault(21, "disk", "disk n3 hang", ("n3",)),)))
 
 
 def false_suspicion() -> ClusterView:
-    """n2 is slow, n1 has convicted it, and it is alive."""
+    """n1 has convicted n2, which is slow but alive."""
     view = build(Stage(slow={"n2": 400 * MS}, faults=(fault(20, "slow", "slow n2 400ms", ("n2",)),)))
     verdict = e.Verdict("n1", NOW - 300 * MS, "n2", True, 84, "akka", 470 * MS)
     view = fold_all(view, [verdict])
@@ -430,7 +434,7 @@ def red_light() -> ClusterView:
 
 
 def healed() -> ClusterView:
-    """A cut ended a moment ago, every node has caught up, and every acknowledged write was found again."""
+    """A partition has just healed: every node has caught up and no acknowledged write was lost."""
     view = healthy()
     began = fault(17, "cut", "cut n1,n2 | n3,n4,n5", names(5), age_us=12 * SECOND)
     ended = e.FaultEnded(NOW - 1_500 * MS, 17, "healed", "")
@@ -438,7 +442,7 @@ def healed() -> ClusterView:
 
 
 def isolated_leader() -> ClusterView:
-    """n3 leads, and was cut off from everybody 120 ms ago: nobody has noticed."""
+    """The leader n3 was isolated 120 ms ago, and no node has detected it yet."""
     rest = ("n1", "n2", "n4", "n5")
     return build(
         Stage(
@@ -450,7 +454,7 @@ def isolated_leader() -> ClusterView:
 
 
 def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
-    """The same lab, as a supervisor tells that everything was stopped and has stood for a while."""
+    """Return `view` after the whole lab has been frozen for `stood_us`."""
     at_us = view.now_us
     still = [
         e.ProcessChanged(at_us + MS, name, "paused", node.pid, node.epoch, "freeze")
@@ -462,7 +466,7 @@ def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
 
 
 def released(view: ClusterView) -> ClusterView:
-    """It has just gone on."""
+    """Return `view` just after the frozen lab has resumed."""
     at_us = view.heard_us
     running = [
         e.ProcessChanged(at_us + MS, name, "up", node.pid, node.epoch, "thaw")
@@ -477,7 +481,7 @@ def frozen_world() -> ClusterView:
 
 
 def ring_cut() -> ClusterView:
-    """Five nodes in a ring: each reaches its two neighbours, so no side is apart and each still sees a majority."""
+    """Five nodes in a ring: each reaches only its two neighbours, so each still sees a majority."""
     nodes = names(5)
     pairs = tuple((nodes[i], nodes[(i + 2) % 5]) for i in range(5))
     return build(Stage(cut_pairs=pairs, faults=(fault(17, "cut", "cut ring", nodes),)))

@@ -1,4 +1,4 @@
-"""Selectors that say what they were asked: the frame is tested without the panes' own contents."""
+"""Stub pane selectors that echo their arguments, for testing the layout without real pane contents."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ PANES = (
 
 
 def stand_in(name: str) -> Selector:
-    """Rows: the pane's name and size, the cursor, and the number of faults."""
+    """Create a selector that shows the pane's name and size, the cursor, the fault count and the scroll offset."""
 
     def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         lines = [

@@ -1,4 +1,4 @@
-"""The dashboard as a whole: keys become commands, events become rows, at every size."""
+"""End-to-end tests of the dashboard with a fake session: keys, events, layout, errors, themes and the mouse."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from textual.geometry import Offset
 from cluster.core.errors import FaultlineError
 from cluster.telemetry import events as e
 from cluster.telemetry.view import ClusterView
+from tests.marks import exhaustive_except
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakePlayback, FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts, visible
@@ -44,7 +45,7 @@ async def test_keys_become_commands(keys: list[str], asked: list[str]) -> None:
         assert session.asked == asked
 
 
-async def test_the_screen_changes_because_an_event_said_so() -> None:
+async def test_screen_updates_on_the_event_rather_than_the_key_press() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("i")
         await painted(pilot)
@@ -54,7 +55,7 @@ async def test_the_screen_changes_because_an_event_said_so() -> None:
         assert "faults 1" in text_of(app, "nodes")
 
 
-async def test_an_answer_is_shown_with_its_undo() -> None:
+async def test_command_result_is_shown_with_an_undo_hint() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("i")
         await painted(pilot)
@@ -64,7 +65,7 @@ async def test_an_answer_is_shown_with_its_undo() -> None:
         assert "last isolate n1" in text_of(app, "status")
 
 
-async def test_a_refusal_is_shown_in_one_line() -> None:
+async def test_rejected_command_is_shown_as_a_toast() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("r")
         await painted(pilot)
@@ -73,7 +74,7 @@ async def test_a_refusal_is_shown_in_one_line() -> None:
         assert "n1 is running [not down]" in toasts(app)
 
 
-async def test_an_observer_sees_and_asks_nothing() -> None:
+async def test_observer_sends_no_commands() -> None:
     async with dashboard(session=FakeSession(observer=True)) as (app, session, pilot):
         await pilot.press("x", "p", "H")
         await painted(pilot)
@@ -100,7 +101,7 @@ LIVE_PANES = {"nodes", "phi", "topology", "events", "metrics", "spread"}
     ],
     ids=lambda value: "x".join(map(str, value)) if isinstance(value, tuple) else "",
 )
-async def test_each_size_has_its_panes(size: tuple[int, int], panes: set[str]) -> None:
+async def test_visible_panes_depend_on_terminal_size(size: tuple[int, int], panes: set[str]) -> None:
     async with dashboard(size=size) as (app, _, _pilot):
         assert visible(app) == panes
         width, height = size
@@ -113,7 +114,7 @@ async def test_each_size_has_its_panes(size: tuple[int, int], panes: set[str]) -
             assert "60x18" in text_of(app, "card")
 
 
-async def test_a_terminal_that_grows_and_shrinks_keeps_its_state() -> None:
+async def test_resize_preserves_ui_state() -> None:
     async with dashboard(ui_state(cursor="n2"), size=(40, 10)) as (app, _, pilot):
         for size, panes in (
             ((120, 36), LIVE_PANES),
@@ -127,7 +128,7 @@ async def test_a_terminal_that_grows_and_shrinks_keeps_its_state() -> None:
         assert "cursor n2" in text_of(app, "nodes")
 
 
-async def test_in_a_small_terminal_tab_and_the_screens_digit_go_through_the_panes() -> None:
+async def test_tab_and_screen_digit_cycle_panes_in_a_small_terminal() -> None:
     async with dashboard(size=(80, 24)) as (app, _, pilot):
         seen = []
         for key in ("tab", "tab", "shift+tab", "1", "z"):
@@ -138,7 +139,7 @@ async def test_in_a_small_terminal_tab_and_the_screens_digit_go_through_the_pane
         assert "3/5" in text_of(app, "topology")
 
 
-async def test_zoom_shows_the_chosen_pane_alone_and_comes_back() -> None:
+async def test_zoom_shows_only_the_focused_pane_until_escape() -> None:
     async with dashboard() as (app, _, pilot):
         await pilot.press("tab", "z")
         await painted(pilot)
@@ -157,8 +158,10 @@ async def test_zoom_shows_the_chosen_pane_alone_and_comes_back() -> None:
         ("6", {"faultlist", "journal"}),
     ],
 )
-@pytest.mark.parametrize("size", [(120, 36), (100, 30)], ids=["120x36", "100x30"])
-async def test_each_digit_brings_up_its_screen(digit: str, panes: set[str], size: tuple[int, int]) -> None:
+@pytest.mark.parametrize(
+    "size", [pytest.param((120, 36), marks=pytest.mark.exhaustive), (100, 30)], ids=["120x36", "100x30"]
+)
+async def test_digit_opens_its_screen(digit: str, panes: set[str], size: tuple[int, int]) -> None:
     async with dashboard(size=size) as (app, _, pilot):
         await pilot.press(digit)
         await painted(pilot)
@@ -172,7 +175,7 @@ async def test_each_digit_brings_up_its_screen(digit: str, panes: set[str], size
 # ---- errors ---------------------------------------------------------------------------------------------------------
 
 
-async def test_a_pane_that_fails_costs_one_line_and_one_complaint() -> None:
+async def test_failing_pane_shows_an_error_and_warns_once() -> None:
     def broken(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         raise KeyError("n9")
 
@@ -185,7 +188,7 @@ async def test_a_pane_that_fails_costs_one_line_and_one_complaint() -> None:
         assert "KeyError" in app.complaints[0]
 
 
-async def test_a_lab_that_is_lost_leaves_the_screen_standing() -> None:
+async def test_dashboard_stays_usable_after_losing_the_lab() -> None:
     async with dashboard() as (app, session, pilot):
         session.end(FaultlineError("the supervisor is gone"))
         await painted(pilot)
@@ -196,7 +199,7 @@ async def test_a_lab_that_is_lost_leaves_the_screen_standing() -> None:
         assert "cursor n2" in text_of(app, "nodes")
 
 
-async def test_a_lab_that_ends_says_why() -> None:
+async def test_lab_shutdown_shows_its_reason() -> None:
     async with dashboard() as (app, session, pilot):
         session.tell(e.LabClosed(ZERO, True, "the last operator left"))
         session.end()
@@ -208,7 +211,7 @@ async def test_a_lab_that_ends_says_why() -> None:
 # ---- recordings, themes, mouse --------------------------------------------------------------------------------------
 
 
-async def test_a_recording_has_a_line_of_time_and_its_own_keys() -> None:
+async def test_replay_has_a_timeline_and_playback_keys() -> None:
     playback = FakePlayback([lab(5, 5), *up(5), *cut(ZERO, 1, ("n1",), ("n2", "n3", "n4", "n5"))])
     ui = UiState(mode="REPLAY", paused=True)
     async with dashboard(ui, session=playback, view=playback.initial) as (app, _, pilot):
@@ -224,7 +227,7 @@ async def test_a_recording_has_a_line_of_time_and_its_own_keys() -> None:
         assert "Crash" not in text_of(app, "keys")
 
 
-async def test_the_terminals_cursor_stands_on_the_chosen_row_and_in_the_line_that_is_typed() -> None:
+async def test_terminal_cursor_follows_the_selected_row_and_the_command_line() -> None:
     rows: list[Row] = [((" node", ""),), (("▸", "cursor"), (" n1", ""))]
     async with dashboard(selectors={"nodes": lambda *_: rows}) as (app, _, pilot):
         assert app.cursor_position == app.screen.query_one("#nodes").region.offset + Offset(1, 2)
@@ -233,8 +236,10 @@ async def test_the_terminals_cursor_stands_on_the_chosen_row_and_in_the_line_tha
         assert app.cursor_position == app.screen.query_one("#narrator").region.offset + Offset(len(" :xy"), 0)
 
 
-@pytest.mark.parametrize("theme", [*(theme.name for theme in THEMES), "textual-light"])
-async def test_a_theme_restyles_every_pane(theme: str) -> None:
+@pytest.mark.parametrize(
+    "theme", exhaustive_except([*(theme.name for theme in THEMES), "textual-light"], ["ansi-dark", "textual-light"])
+)
+async def test_theme_changes_pane_styles_but_not_text(theme: str) -> None:
     async with dashboard() as (app, _, pilot):
         app.theme = "dracula" if theme != "dracula" else "nord"
         await painted(pilot)
@@ -246,7 +251,7 @@ async def test_a_theme_restyles_every_pane(theme: str) -> None:
         assert after != before
 
 
-async def test_themes_are_tried_live_and_escape_goes_back() -> None:
+async def test_theme_picker_previews_and_escape_reverts() -> None:
     async with dashboard() as (app, _, pilot):
         former = app.theme
         await pilot.press("T", "down")
@@ -262,17 +267,17 @@ async def test_themes_are_tried_live_and_escape_goes_back() -> None:
         assert (app.theme, len(app.screen_stack)) == (tried, 2)
 
 
-def test_a_theme_that_does_not_exist_is_a_usage_error() -> None:
+def test_unknown_theme_is_rejected() -> None:
     with pytest.raises(FaultlineError, match="unknown theme 'mauve'"):
         FaultlineApp(FakeSession(), healthy(), UiState(), theme="mauve")
 
 
-def test_without_colour_the_panes_know_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_color_variable_disables_colour(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
     assert not FaultlineApp(FakeSession(), healthy(), UiState()).store.ui.colour
 
 
-async def test_a_click_chooses_pane_and_node() -> None:
+async def test_click_selects_pane_and_node() -> None:
     nodes: list[Row] = [((" n1  ●F", ""),), ((" n4  ★L", ""),)]
     async with dashboard(selectors={"phi": lambda *_: nodes}) as (app, _, pilot):
         await pilot.click("#phi", offset=(4, 2))
@@ -280,7 +285,7 @@ async def test_a_click_chooses_pane_and_node() -> None:
         assert (app.store.ui.pane, app.store.ui.of(LabState).cursor) == (2, "n4")
 
 
-async def test_a_click_on_a_key_is_the_key() -> None:
+async def test_click_on_a_footer_key_runs_its_action() -> None:
     async with dashboard() as (app, session, pilot):
         column = text_of(app, "keys").index("x Crash")
         await pilot.click("#keys", offset=(column + 1, 0))
@@ -292,5 +297,5 @@ async def test_a_click_on_a_key_is_the_key() -> None:
     ("text", "column", "node"),
     [("n1 → n12 → n3", 0, "n1"), ("n1 → n12 → n3", 6, "n12"), ("n99 n3", 0, "n3"), ("term 3", 2, ""), ("", 0, "")],
 )
-def test_the_node_nearest_to_a_click(text: str, column: int, node: str) -> None:
+def test_click_resolves_to_the_nearest_known_node(text: str, column: int, node: str) -> None:
     assert node_near(text, column, {"n1", "n3", "n12"}) == node

@@ -1,4 +1,4 @@
-"""Single flipped bits in a small recording: each is told, or changes nothing; every pane can still be drawn, in bounded memory."""
+"""Bit flips and impossible events in recordings: damage is reported, and every pane renders in bounded memory."""
 
 from __future__ import annotations
 
@@ -28,70 +28,70 @@ FLIPS = 250
 MEMORY_BYTES_MAX = 150 * 1024 * 1024
 
 
-def told_of(path: Path) -> str:
-    """What opening it says: a note, a refusal, or nothing."""
+def damage_note(path: Path) -> str:
+    """Open the recording. Return its damage note or the error message, or "" if it is intact."""
     try:
         recording = Recording(str(path))
-    except UsageError as refused:
-        return str(refused)
+    except UsageError as error:
+        return str(error)
     recording.close()
     return recording.note
 
 
 @pytest.fixture(scope="module")
-def told() -> tuple[Event | HistoryLine, ...]:
-    heard: list[Event | HistoryLine] = []
+def trace() -> tuple[Event | HistoryLine, ...]:
+    records: list[Event | HistoryLine] = []
     schedule = ("at 0.6 cut leader | rest for 600ms", "at 0.8 pause followers.1 for 300ms", "at 1.5 crash n2 for 300ms")
-    run(Setup(seed=4, nodes=3, schedule=schedule, steps=1_500, calm=True, clients=2, think_us=20_000), heard.append)
-    return tuple(heard)
+    run(Setup(seed=4, nodes=3, schedule=schedule, steps=1_500, calm=True, clients=2, think_us=20_000), records.append)
+    return tuple(records)
 
 
-def test_each_flipped_bit_is_told(tmp_path: Path, told: tuple[Event | HistoryLine, ...]) -> None:
+def test_flipped_bit_is_reported(tmp_path: Path, trace: tuple[Event | HistoryLine, ...]) -> None:
     path = tmp_path / "whole.flt"
     journal = Journal(str(path), pytest.fail)
-    for count, event in enumerate(told):
+    for count, event in enumerate(trace):
         journal.history(event) if isinstance(event, HistoryLine) else journal.write(event)
         if count % 40 == 0:
             journal.flush()
     journal.close()
-    whole, dice = path.read_bytes(), random.Random(1)
-    assert told_of(path) == ""
+    whole, rng = path.read_bytes(), random.Random(1)
+    assert damage_note(path) == ""
     for _ in range(FLIPS):
-        at = dice.randrange(8 * len(MAGIC), 8 * len(whole))
-        path.write_bytes(flipped(whole, at))
-        assert re.search("damaged frames skipped: 1, the first at offset|playback stops there", told_of(path)), at
+        at = rng.randrange(8 * len(MAGIC), 8 * len(whole))
+        path.write_bytes(flip_bit(whole, at))
+        assert re.search("damaged frames skipped: 1, the first at offset|playback stops there", damage_note(path)), at
 
 
-def test_recordings_without_checksums_are_drawn_whatever_bit_is_flipped(
-    tmp_path: Path, told: tuple[Event | HistoryLine, ...]
+def test_recording_without_checksums_renders_after_a_bit_flip(
+    tmp_path: Path, trace: tuple[Event | HistoryLine, ...]
 ) -> None:
-    events = [event for event in told if not isinstance(event, HistoryLine)]
+    events = [event for event in trace if not isinstance(event, HistoryLine)]
     frames = [CONTROL.encode(Heard(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
-    whole, dice, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
+    whole, rng, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
     before = memory_bytes()
     for number in range(FLIPS):
-        path.write_bytes(flipped(whole, dice.randrange(8 * (len(MAGIC) + len(frames[0])), 8 * len(whole))))
+        path.write_bytes(flip_bit(whole, rng.randrange(8 * (len(MAGIC) + len(frames[0])), 8 * len(whole))))
         recording = Recording(str(path))
         drawn(fold_all(EMPTY, recording.events(0, recording.count)), SIZES[number % len(SIZES)])
         recording.close()
     assert memory_bytes() - before < MEMORY_BYTES_MAX
 
 
-def flipped(data: bytes, bit: int) -> bytes:
+def flip_bit(data: bytes, bit: int) -> bytes:
     damaged = bytearray(data)
     damaged[bit // 8] ^= 1 << bit % 8
     return bytes(damaged)
 
 
-# ---- what one event could do ----------------------------------------------------------------------------------------
+# ---- impossible events ----------------------------------------------------------------------------------------------
 
 LATE_US = 1 << 41
 RUMOUR = RumourLearned("n1", 2 * SECOND, "rumour/0", "n1", 1, "n1", "news")
-STRANGER = state("n1", 2 * SECOND, role="leader", term=1, progress=(PeerProgress("cut", 1, 0, "probe", 0),))
+UNKNOWN_PEER_STATE = state("n1", 2 * SECOND, role="leader", term=1, progress=(PeerProgress("cut", 1, 0, "probe", 0),))
 
 
-def test_a_rumour_learned_after_weeks_is_drawn_by_who_learned_it() -> None:
-    """Not only damage is so late: a laptop may sleep over a lab."""
+def test_rumour_received_weeks_later_renders_in_bounded_memory() -> None:
+    """Such a gap also occurs without corruption, when a laptop sleeps while a lab is running."""
     late = RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news")
     before = memory_bytes()
     drawn(fold_all(EMPTY, [opened(SECOND), *up(), RUMOUR, late]))
@@ -101,15 +101,17 @@ def test_a_rumour_learned_after_weeks_is_drawn_by_who_learned_it() -> None:
 @pytest.mark.parametrize(
     "impossible",
     [
-        STRANGER,
+        UNKNOWN_PEER_STATE,
         RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news"),
         Heartbeat(LATE_US, 0),
         Heartbeat(-LATE_US, 0),
     ],
-    ids=["progress of nobody", "late rumour", "late beat", "early beat"],
+    ids=["unknown peer", "late rumour", "late heartbeat", "early heartbeat"],
 )
 @pytest.mark.parametrize("last", [False, True])
-def test_a_name_or_a_time_that_cannot_be_is_damage(tmp_path: Path, impossible: Event, last: bool) -> None:
+def test_unknown_node_or_impossible_timestamp_is_reported_as_damage(
+    tmp_path: Path, impossible: Event, last: bool
+) -> None:
     batches: list[list[Event]] = [[opened(SECOND), *up()], [RUMOUR], [Heartbeat(3 * SECOND, 0)]]
     batches.insert(3 if last else 2, [impossible])
     path = tmp_path / "a.flt"
@@ -124,7 +126,7 @@ def test_a_name_or_a_time_that_cannot_be_is_damage(tmp_path: Path, impossible: E
     recording.close()
 
 
-def test_hours_in_which_a_lab_stood_still_are_no_damage(tmp_path: Path) -> None:
+def test_gap_of_several_hours_is_not_damage(tmp_path: Path) -> None:
     batches: list[list[Event]] = [[opened(SECOND), *up()], [Heartbeat(2 * SECOND, 0)], [Heartbeat(40_000 * SECOND, 0)]]
     path = tmp_path / "a.flt"
     path.write_bytes(MAGIC + b"".join(CONTROL.encode(Heard(tuple(batch))) for batch in batches))
@@ -133,18 +135,18 @@ def test_hours_in_which_a_lab_stood_still_are_no_damage(tmp_path: Path) -> None:
     recording.close()
 
 
-def test_what_is_said_of_nodes_that_a_view_does_not_know_is_not_in_it() -> None:
-    view = fold_all(EMPTY, [opened(SECOND), *up(), STRANGER])
-    told = view.nodes["n1"].state
-    assert isinstance(told, NodeState)
-    assert told.progress == ()
+def test_view_drops_progress_of_unknown_peers() -> None:
+    view = fold_all(EMPTY, [opened(SECOND), *up(), UNKNOWN_PEER_STATE])
+    node_state = view.nodes["n1"].state
+    assert isinstance(node_state, NodeState)
+    assert node_state.progress == ()
     drawn(view)
 
 
-def test_a_checksum_is_no_trouble_for_earlier_releases(tmp_path: Path) -> None:
+def test_frame_with_checksum_is_readable_by_earlier_releases(tmp_path: Path) -> None:
     path = tmp_path / "a.flt"
     journal = Journal(str(path), pytest.fail)
     journal.write(opened(SECOND))
     journal.close()
     body = path.read_bytes()[len(MAGIC) + HEADER_BYTES :]
-    assert CONTROL.decode_body(body) == Heard((opened(SECOND),))  # as they read it
+    assert CONTROL.decode_body(body) == Heard((opened(SECOND),))  # how earlier releases decode a frame

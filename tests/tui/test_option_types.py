@@ -1,4 +1,4 @@
-"""Values on a command line: what click took keeps its meaning, and what people type besides is understood."""
+"""Command-line value types accept click's standard syntax and common alternative spellings."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tui.option_types import DecimalNumber, NumberRange, OperationsPerSecond, co
     ("text", "value"),
     [("1.5", 1.5), ("1,5", 1.5), ("1e1", 10.0), (" 2 ", 2.0), ("0x", None), ("99", None), ("1,500", None)],
 )
-def test_a_factor(text: str, value: float | None) -> None:
+def test_decimal_accepts_point_or_comma_and_rejects_invalid_values(text: str, value: float | None) -> None:
     if value is None:
         with pytest.raises(click.BadParameter):
             DecimalNumber(0.1, 20).convert(text, None, None)
@@ -21,11 +21,11 @@ def test_a_factor(text: str, value: float | None) -> None:
 
 
 @pytest.mark.parametrize(("text", "value"), [("40", 40.0), ("40/s", 40.0), ("40 ops/s", 40.0), ("1e3", 1000.0)])
-def test_a_pace(text: str, value: float) -> None:
+def test_rate_accepts_an_optional_unit(text: str, value: float) -> None:
     assert OperationsPerSecond(0, 100_000).convert(text, None, None) == value
 
 
-def test_a_range_has_both_ends_and_a_bound() -> None:
+def test_range_is_inclusive_and_bounded() -> None:
     seeds = NumberRange("seeds", 100)
     assert [seeds.convert(text, None, None) for text in ("0..99", "0-99", "0–99", "7")] == [
         (0, 99),
@@ -38,6 +38,6 @@ def test_a_range_has_both_ends_and_a_bound() -> None:
             seeds.convert(text, None, None)
 
 
-def test_a_name_that_nobody_knows_stays_as_it_is() -> None:
+def test_spelling_is_corrected_only_for_known_names() -> None:
     assert corrected_spelling("Pre-Vote", ["pre_vote"]) == "pre_vote"
     assert corrected_spelling("prevote", ["pre_vote"]) == "prevote"

@@ -1,4 +1,4 @@
-"""Timers of an event loop whose time passes when a test says so."""
+"""Fake event loop timers for tests."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ class Due:
 
 
 class VirtualTime:
-    """Timers in virtual time."""
+    """A clock with timers that advances only in `run_s`."""
 
     def __init__(self) -> None:
         self.now_s = 100.0

@@ -1,9 +1,12 @@
-"""Golden screens: what the dashboard shows of one recording of a real cluster, as text, at every size.
+"""Golden screens: text snapshots of the dashboard at several terminal sizes.
 
-`drill.flt` is a recording of five nodes, made by
+`drill.flt` is a recording of a real five-node cluster, created with:
+
     faultline live --headless -n 5 --for 10s --rate 30 --record drill.flt --script drill.txt
-The screens are made by `python -m tests.tui.golden` (from the checkout, with the development packages). Look at what changed
-(`git diff tests/tui/golden`) before it is committed: a golden file is a promise, not an output.
 
-Law 1: the clock is the recording's; nothing here waits, and nothing comes from the machine.
+To regenerate the screens, run `python -m tests.tui.golden` in a checkout with the development packages. Review
+`git diff tests/tui/golden` before committing, because the files define the expected output.
+
+Invariants:
+    Screens depend only on recorded data and its timestamps, never on the wall clock or the host.
 """

@@ -1,4 +1,4 @@
-"""`python -m tests.tui.golden`: makes the golden screens anew; look at the difference before it is committed."""
+"""Regenerates the golden screens: `python -m tests.tui.golden`. Review the diff before committing."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import asyncio
 from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, golden, shown
 
 
-async def _remake() -> None:
+async def _regenerate() -> None:
     for old in [*FOLDER.glob("*-*x*.txt"), *FOLDER.glob("*.svg")]:
         old.unlink()
     for scene in SCENES:
@@ -17,4 +17,4 @@ async def _remake() -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(_remake())
+    asyncio.run(_regenerate())

@@ -1,8 +1,8 @@
-"""A pair of real runs, kept as they were told, and what the incident screens know at any moment of them.
+"""A recorded pair of real incident runs (broken and fixed), and the incident view at any point in them.
 
-The list and the card are not kept: they are this version's.
+Only the runs' messages are stored. The incident list and the spec come from the current catalog.
 
-`python -m tests.tui.golden.kept_runs RUNS_DIR SLUG` keeps the newest pair of a directory of runs.
+`python -m tests.tui.golden.kept_runs RUNS_DIR SLUG` stores the newest pair from a runs directory.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ NO_RUNS = Path(__file__).with_name("no-runs")
 
 
 class KeptRuns(msgspec.Struct, frozen=True):
-    """`news`: side -> all that its run of the incident told."""
+    """The stored runs of one incident. `news` maps each variant to all messages of its run."""
 
     slug: str
     news: dict[str, list[News]]
@@ -41,7 +41,7 @@ def kept() -> KeptRuns:
 
 @cache
 def kept_view() -> IncidentView:
-    """Before anything is run or looked at: the list with the verdicts of the pair, and its card."""
+    """Return the view before any run is opened: the incident list with the pair's verdicts, and the spec."""
     pair = kept()
     last = {side: told.outcome.verdict for side, news in pair.news.items() for told in news if isinstance(told, Judged)}
     listed = (listed_of(one, NO_RUNS) for one in entries())
@@ -53,7 +53,7 @@ def kept_view() -> IncidentView:
 
 @cache
 def incidents_at(at_s: float = 0.0, sides: tuple[str, ...] = SIDES) -> IncidentView:
-    """So many seconds after the workload began; 0: when all is over."""
+    """Return the view `at_s` seconds after the workload started, or after the runs finished if `at_s` is 0."""
     news = kept().news
     runs = {side: fold_all(RunView(), news[side] if not at_s else _until(news[side], at_s)) for side in sides}
     ours = frozenset(run.opened.run_dir for run in runs.values() if run.opened is not None)

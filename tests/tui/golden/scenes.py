@@ -1,4 +1,4 @@
-"""The scenes: a second of the recording, the keys pressed there, and the sizes it is looked at in."""
+"""The scenes behind the golden screens: a starting state, the keys to press, and the terminal sizes."""
 
 from __future__ import annotations
 
@@ -27,10 +27,15 @@ SIZES = ((80, 24), (120, 36), (200, 50))
 
 
 class Scene(NamedTuple):
-    """`at_s`: since the lab opened; `replay`: in the recording's own dashboard, paused there.
+    """One dashboard state to capture.
 
-    `screen`: "incidents", "run" or "demo": of the pair that is kept, `at_s` after its workload began, 0: when it is over. `step`: of a
-    talk. `drill`: a moment of one. `debug`: the debugger, over a run in which a leader is cut off.
+    Attributes:
+        at_s: Seconds since the lab started. With `screen`, seconds since the workload started, or 0 for finished runs.
+        replay: Show the recording in replay mode, paused at `at_s`.
+        screen: "incidents", "run" or "demo" to show the recorded pair of incident runs instead of the lab.
+        step: The demo step.
+        drill: The name of a sample drill state to show instead of the lab.
+        debug: Show the debugger on a run in which the leader is partitioned.
     """
 
     name: str
@@ -103,7 +108,7 @@ SCENES = (
     Scene("present-run", 0, ("B",), SIZES[:1], screen="run"),
     Scene("too-small", 4.0, (), ((40, 10),)),
 )
-# One picture with its colours: the styles of every state, side and term occur in it.
+# The one screen that is also compared in colour. It uses the styles of every node state, partition side and term.
 COLOURED = (Scene("raft-cut", 4.0, ("2",)), (120, 36))
 
 
@@ -113,7 +118,7 @@ def view_at(at_s: float) -> ClusterView:
     opened_us = recording.began_us
     view = view_when(recording.events(0, recording.count), lambda view: view.now_us - opened_us >= at_s * SECOND)
     recording.close()
-    assert view is not None, "the recording is longer"
+    assert view is not None, f"the recording ends before {at_s} s"
     return view
 
 
@@ -124,7 +129,7 @@ def _headlines() -> tuple[str, ...]:
 
 
 async def shown(scene: Scene, size: tuple[int, int]) -> Picture:
-    """What the dashboard shows of a scene."""
+    """Render a scene at a terminal size."""
     if scene.drill:
         ui = ui_state(screen="desk", lab=False)
         return await picture_of_dashboard(EMPTY, size, scene.keys, ui, drill=StandingDrill(MOMENTS[scene.drill]))

@@ -1,4 +1,4 @@
-"""Every golden screen is what the dashboard shows now, and what a golden screen must hold it holds."""
+"""The dashboard matches the golden screens, and the golden files are well-formed."""
 
 from __future__ import annotations
 
@@ -11,33 +11,66 @@ from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, Scene, golden, sho
 from tui.shell.painter import Painter
 from tui.state import UiState
 
-REMAKE = "look at the difference; when it is meant: python -m tests.tui.golden"
-CASES = [pytest.param(scene, size, id=f"{scene.name}-{size[0]}x{size[1]}") for scene in SCENES for size in scene.sizes]
+REGENERATE_HINT = "review the diff; if the change is intended, run: python -m tests.tui.golden"
+CASES = [pytest.param(scene, size, id=golden(scene, size).stem) for scene in SCENES for size in scene.sizes]
+# The default tier renders each scene at its first size, except where a larger size covers more code.
+DEFAULT_SIZES = {scene.name: scene.sizes[0] for scene in SCENES} | {
+    "live-calm": (120, 36),
+    "live-cut": (200, 50),
+    "gossip-cut": (120, 36),
+    "demo-broken": (120, 36),
+    "desk-quiet": (120, 36),
+    "desk-diagnose": (120, 36),
+    "debrief": (120, 36),
+    "time-cut": (120, 36),
+    "time-compare": (120, 36),
+}
+TIERED_CASES = [
+    pytest.param(
+        scene,
+        size,
+        id=golden(scene, size).stem,
+        marks=() if size == DEFAULT_SIZES[scene.name] else pytest.mark.exhaustive,
+    )
+    for scene in SCENES
+    for size in scene.sizes
+]
 
 
-@pytest.mark.parametrize(("scene", "size"), CASES)
-async def test_the_screen_is_the_golden_one(scene: Scene, size: tuple[int, int]) -> None:
+def test_default_sizes_refer_to_existing_screens() -> None:
+    assert set(DEFAULT_SIZES.items()) <= {(scene.name, size) for scene in SCENES for size in scene.sizes}
+
+
+@pytest.mark.parametrize(("scene", "size"), TIERED_CASES)
+async def test_screen_matches_golden_file(scene: Scene, size: tuple[int, int]) -> None:
     text = (await shown(scene, size)).text
-    assert text == golden(scene, size).read_text(encoding="utf-8"), REMAKE
+    assert text == golden(scene, size).read_text(encoding="utf-8"), REGENERATE_HINT
 
 
-@pytest.mark.parametrize(("name", "size"), [("raft-cut", (120, 36)), ("gossip-cut", (200, 50)), ("faults", (200, 50))])
-async def test_a_process_that_gets_no_turn_is_not_taken_for_one_that_has_nothing_to_do(
+@pytest.mark.parametrize(
+    ("name", "size"),
+    [
+        ("raft-cut", (120, 36)),
+        pytest.param("gossip-cut", (200, 50), marks=pytest.mark.exhaustive),
+        pytest.param("faults", (200, 50), marks=pytest.mark.exhaustive),
+    ],
+)
+async def test_capture_does_not_depend_on_idle_detection(
     monkeypatch: pytest.MonkeyPatch, name: str, size: tuple[int, int]
 ) -> None:
-    """Textual ends a pause when the process needed little of the processor: on a busy machine, at once."""
+    """Textual infers idleness from low CPU use, so its pause returns immediately on an overloaded machine."""
     monkeypatch.setattr("textual.pilot.wait_for_idle", lambda _=0: asyncio.sleep(0))
     scene = next(scene for scene in SCENES if scene.name == name)
     assert (await shown(scene, size)).text == golden(scene, size).read_text(encoding="utf-8")
 
 
-async def test_the_coloured_screen_is_the_golden_one() -> None:
+async def test_coloured_screen_matches_golden_svg() -> None:
     svg = (await shown(*COLOURED)).svg
-    assert svg == golden(*COLOURED).with_suffix(".svg").read_text(encoding="utf-8"), REMAKE
+    assert svg == golden(*COLOURED).with_suffix(".svg").read_text(encoding="utf-8"), REGENERATE_HINT
 
 
 @pytest.mark.parametrize(("scene", "size"), CASES)
-def test_a_golden_screen_has_its_size_and_whole_frames(scene: Scene, size: tuple[int, int]) -> None:
+def test_golden_file_has_its_size_and_complete_borders(scene: Scene, size: tuple[int, int]) -> None:
     lines = golden(scene, size).read_text(encoding="utf-8").splitlines()
     assert len(lines) == size[1]
     assert max(map(len, lines)) <= size[0]
@@ -47,18 +80,18 @@ def test_a_golden_screen_has_its_size_and_whole_frames(scene: Scene, size: tuple
     assert not any("cannot be drawn" in line for line in lines)
 
 
-def test_no_golden_file_is_left_over() -> None:
+def test_every_golden_file_belongs_to_a_scene() -> None:
     wanted = {golden(scene, size).name for scene in SCENES for size in scene.sizes}
     assert {path.name for path in FOLDER.glob("*-*x*.txt")} == wanted
     assert (FOLDER / "drill.flt").stat().st_size < 200_000
 
 
-async def test_a_planted_change_is_seen(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The comparison goes red: one glyph of one pane is enough."""
-    ask = Painter.rows
+async def test_comparison_detects_an_injected_change(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A change to one span of one pane fails the comparison."""
+    original_rows = Painter.rows
 
     def off_by_one(self: Painter, name: str, view: ClusterView, ui: UiState, width: int, height: int) -> object:
-        rows = ask(self, name, view, ui, width, height)
+        rows = original_rows(self, name, view, ui, width, height)
         return [(("5/6", ""), *rows[0][1:]), *rows[1:]] if name == "pulse" else rows
 
     monkeypatch.setattr(Painter, "rows", off_by_one)
