@@ -1,10 +1,12 @@
-"""The command line: one file per command, loaded only when asked for.
+"""The command-line entry point. Each command is a module of this package and is imported on first use.
 
-Law 1: standard output carries what was asked for (with `--json` exactly one document); everything else goes to standard error.
-Law 2: exit codes: 0 good, 1 a violation was found, 2 usage or malformed input, 3 vacuous or unknown, 4 the environment failed.
-Law 3: an error is one line. An unexpected exception is an internal error, and exits with code 4.
-Law 4: a full disk behind standard error changes no exit code. What standard output loses is told, with the code that was lost with it, and
-       is code 4.
+Invariants:
+- Standard output carries only the requested result (with `--json`, exactly one document). Everything else goes to
+  standard error.
+- Exit codes: 0 success, 1 violation, 2 usage error or malformed input, 3 vacuous or unknown, 4 environment failure.
+- An error is reported in one line. An unexpected exception is an internal error and exits with code 4.
+- A failed write to standard error does not change the exit code. A failed write to standard output is reported,
+  together with the original exit code, and exits with code 4.
 """
 
 from __future__ import annotations
@@ -88,7 +90,7 @@ _EXPECTED = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, c
 
 
 class Commands(click.Group):
-    """Commands by name, each in `tui.cli.<name>`, imported when used: `--help` must not cost an import of Textual."""
+    """A group that imports `command` from `tui.cli.<name>` on demand, so that `--help` does not import Textual."""
 
     context_class = HelpContext
     HELP: ClassVar[dict[str, str]] = {
@@ -129,9 +131,9 @@ class Commands(click.Group):
         return super().resolve_command(ctx, args)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """No command, or options at once: `faultline -n 7` is `faultline live -n 7`."""
+        """Default to the `live` command: `faultline -n 7` means `faultline live -n 7`."""
         if not args and ctx.resilient_parsing:
-            return super().parse_args(ctx, args)  # a shell completes the command's own name
+            return super().parse_args(ctx, args)  # the shell is completing the command name
         if not args or (args[0].startswith("-") and args[0] not in ("--help", "-h", "--version")):
             args = ["live", *args]
         return super().parse_args(ctx, args)
@@ -144,16 +146,17 @@ def faultline() -> None:
 
 
 def main() -> None:
-    """Run and exit; every expected failure is one line on standard error."""
-    _fill_descriptors()
+    """Set up the standard streams, run the command line and exit the process."""
+    _reopen_closed_streams()
     install_lossy_stderr()
-    # A sign that its encoding lacks (LANG=C, a file name of no text) is written as JSON escapes it, in documents as well.
-    codecs.register_error("faultline", _escaped)
+    # Characters that the output encoding lacks (LANG=C, undecodable file names) are written as JSON escapes, which also
+    # keeps JSON output valid.
+    codecs.register_error("faultline", _escape_as_json)
     output = install_lossy_stdout(errors="faultline")
     code = run(sys.argv[1:])
     try:
         sys.stdout.flush()
-    except OSError as error:  # whoever read it has left: told here, and not once more by the interpreter's end
+    except OSError as error:  # the reader closed the pipe; redirect so that the error is not repeated at exit
         code = complain(f"standard output: {error.strerror}", ENVIRONMENT)
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     if output.lost:
@@ -162,21 +165,24 @@ def main() -> None:
     sys.exit(code)
 
 
-def _fill_descriptors() -> None:
-    """Whoever started us may have closed 0, 1 or 2: the next socket would get that number, and our words with it."""
+def _reopen_closed_streams() -> None:
+    """Open /dev/null on closed standard descriptors, so that a socket cannot reuse one and receive our output."""
     for number, name, mode in ((0, "stdin", "r"), (1, "stdout", "w"), (2, "stderr", "w")):
         if getattr(sys, name) is None:
             os.dup2(os.open(os.devnull, os.O_RDWR), number)
             setattr(sys, name, open(number, mode, encoding="utf-8", closefd=False))
 
 
-def _escaped(error: UnicodeError) -> tuple[str, int]:
+def _escape_as_json(error: UnicodeError) -> tuple[str, int]:
     assert isinstance(error, UnicodeEncodeError), "this handler is only for encoding"
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
 
 
 def run(arguments: list[str]) -> int:
-    """Run one command line, and return the exit code. No exception escapes: the interpreter would exit with 1, which means "violation"."""
+    """Run one command line and return the exit code.
+
+    No exception escapes, because the interpreter would exit with 1, which means "violation".
+    """
     try:
         return _run_command(arguments)
     except BaseException as error:  # noqa: BLE001 - includes a stray CancelledError; it is reported
@@ -202,38 +208,37 @@ def _run_command(arguments: list[str]) -> int:
         # Click exits with 0 after shell completion, and with 1 on a broken pipe. Here 1 would mean a violation.
         return ENVIRONMENT if error.code else GOOD
     except OSError as error:
-        told = ": ".join(filter(None, (str(error.filename or ""), error.strerror))) or str(error)
-        _say_nothing_of_remains()
-        return complain(refusal(error) or told, ENVIRONMENT)
+        message = ": ".join(filter(None, (str(error.filename or ""), error.strerror))) or str(error)
+        _silence_cleanup_warnings()
+        return complain(refusal(error) or message, ENVIRONMENT)
     except RuntimeError as error:
         if not refusal(error):
             raise
         return complain(refusal(error), ENVIRONMENT)
     except FaultlineError as error:
         return complain(str(error), ENVIRONMENT)
-    except UnicodeEncodeError as error:  # a file name that is no text: a document cannot hold it
+    except UnicodeEncodeError as error:  # an undecodable file name cannot be written to a JSON document
         return complain(f"{error.object!a} is not valid UTF-8", USAGE)
     return result if isinstance(result, int) else 0
 
 
-def _say_nothing_of_remains() -> None:
-    """The system has refused something: what it left half made, such as an event loop, complains once more when it is thrown away."""
+def _silence_cleanup_warnings() -> None:
+    """Suppress warnings from objects that an OS error left half-initialized, such as an event loop."""
     sys.unraisablehook = lambda _: None
     warnings.simplefilter("ignore")
 
 
 def _check_dashes(arguments: list[str]) -> None:
-    """What a document makes of `--for` is no option, and click would take it for a name."""
+    """Reject options whose `--` a word processor replaced with a dash. Click would parse them as arguments."""
     for argument in arguments:
         name = argument.lstrip("–—")
         if name != argument and name[:1].isalpha() and not os.path.exists(argument):
-            raise UsageError(
-                f"{argument!r} starts with a typographic dash: use {'--' if len(name.partition('=')[0]) > 1 else '-'}{name}"
-            )
+            dashes = "--" if len(name.partition("=")[0]) > 1 else "-"
+            raise UsageError(f"{argument!r} starts with a typographic dash: use {dashes}{name}")
 
 
 def _invoke(arguments: list[str]) -> object:
-    """The command's own answer. What tasks failed with together is told by the first of it, if all of it is expected (Law 3)."""
+    """Invoke the command. If it raises a group of expected errors only, raise the first of them instead."""
     try:
         return faultline.main(arguments, prog_name="faultline", standalone_mode=False)
     except BaseExceptionGroup as group:

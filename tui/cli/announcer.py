@@ -1,7 +1,8 @@
-"""What is worth a line of its own, for whoever hears the lab or reads it in braille: what changed since the last one.
+"""Turns changes of cluster state into sentences for screen readers and braille displays.
 
-Law 1: what is over within a moment is told once, afterwards: whoever listens must not be talked to without end.
-Law 2: figures that only grow are no news.
+Invariants:
+- A transient state is reported once, after it has passed, so that the listener is not flooded.
+- Growing counters are not announced.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listene
 from tui.modes.lab.panes.plain_text import ended, plain
 from tui.modes.lab.panes.recent_events import just_now
 
-SETTLED_US: Micros = 300 * MS  # for so long a sentence must have been true
-LATE_US: Micros = 2 * SECOND  # where it changes all the time: what is true by then
+SETTLED_US: Micros = 300 * MS  # a state is announced once it has lasted this long
+LATE_US: Micros = 2 * SECOND  # if the state keeps changing, the current one is announced after this delay
 OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.MISSED: "Missed",
     CommandOutcome.FAILED: "Failed",
@@ -27,7 +28,7 @@ OUTCOME_LABELS: dict[str, str] = {
 
 
 def answers(batch: Iterable[Event], seat: str) -> list[str]:
-    """What became of this seat's commands; of faults that begin the announcer tells."""
+    """Describe the results of the commands that client `seat` sent. New faults are left to the `Announcer`."""
     lines = []
     for done in (event for event in batch if isinstance(event, CommandDone) and event.seat == seat):
         verb = verb_at(done.text)
@@ -42,64 +43,71 @@ def answers(batch: Iterable[Event], seat: str) -> list[str]:
 
 
 class Announcer:
-    """`news(view, at_us)`: sentences, mostly none. `at_us` is any clock that goes on, given after every change.
+    """Produces announcements from successive cluster views.
 
-    `advises`: whoever listens can give commands, and is told which one helps.
+    Call `poll` after every change, with a time from any monotonic clock. Set `advises` if the user can run commands:
+    announcements then include a suggested command.
     """
 
     def __init__(self, *, advises: bool = False) -> None:
         self._advises = advises
-        self._said: Hashable = None  # the situation that was announced last
-        self._next: Hashable = None  # the situation that has not settled yet
+        self._announced: Hashable = None  # the situation that was announced last
+        self._pending: Hashable = None  # the situation that has not settled yet
         self._last_just_now = ""
-        self._since_us = self._unsaid_us = 0
-        self._begun = self._ended = 0  # the newest fault that was told
-        self._told: list[int] = []  # ids of the faults announced since the last sentence
+        self._pending_since_us = self._changed_us = 0
+        self._last_fault_id = self._last_fault_end_us = (
+            0  # ID of the latest announced fault; time of the latest announced fault end
+        )
+        self._new_fault_ids: list[int] = []  # ids of the faults announced since the last sentence
 
     def news(self, view: ClusterView, at_us: Micros) -> list[str]:
-        lines = self._fault_news(view)
+        lines = self._fault_announcements(view)
         if (past := just_now(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
         return [plain(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
 
     def told(self, view: ClusterView) -> None:
-        """Somebody has asked, and knows the sentence of the moment."""
-        self._said = situation(view)
-        self._next = None
+        """Record that the user has requested the current status, so that it is not announced again."""
+        self._announced = situation(view)
+        self._pending = None
 
-    def _fault_news(self, view: ClusterView) -> list[str]:
-        held = [fault.fault for fault in view.faults.values()]
-        over = sorted(
-            (past for past in view.past_faults if past.ended_us > self._ended), key=lambda past: past.ended_us
+    def _fault_announcements(self, view: ClusterView) -> list[str]:
+        active = [fault.fault for fault in view.faults.values()]
+        finished = sorted(
+            (past for past in view.past_faults if past.ended_us > self._last_fault_end_us),
+            key=lambda past: past.ended_us,
         )
-        begun = sorted({f.id: f for f in (*held, *(past.fault for past in over)) if f.id > self._begun}.items())
+        begun = sorted(
+            {f.id: f for f in (*active, *(past.fault for past in finished)) if f.id > self._last_fault_id}.items()
+        )
         lines = [f"Fault {number}: {display_command(fault.text)}." for number, fault in begun]
-        self._told += [number for number, _ in begun]
+        self._new_fault_ids += [number for number, _ in begun]
         lines += [
-            f"Fault {past.fault.id} ended: {past.why}{f', {past.residue}' if past.residue else ''}." for past in over
+            f"Fault {past.fault.id} ended: {past.why}{f', {past.residue}' if past.residue else ''}."
+            for past in finished
         ]
-        self._begun = max([self._begun, *(number for number, _ in begun)])
-        self._ended = max([self._ended, *(past.ended_us for past in over)])
+        self._last_fault_id = max([self._last_fault_id, *(number for number, _ in begun)])
+        self._last_fault_end_us = max([self._last_fault_end_us, *(past.ended_us for past in finished)])
         return lines
 
     def _settled_sentence(self, view: ClusterView, at_us: Micros) -> list[str]:
-        """The sentence of the moment, once it has settled."""
+        """Return the status sentence if the state has changed and settled."""
         current = situation(view)
-        if current == self._said:
-            self._next = None
+        if current == self._announced:
+            self._pending = None
             return []
-        if self._next is None:
-            self._unsaid_us = at_us
-        if current != self._next:
-            self._next = current
-            self._since_us = at_us
-        last = view.frozen or view.closed  # nothing will come that could settle it
-        if not last and at_us - self._since_us < SETTLED_US and at_us - self._unsaid_us < LATE_US:
+        if self._pending is None:
+            self._changed_us = at_us
+        if current != self._pending:
+            self._pending = current
+            self._pending_since_us = at_us
+        last = view.frozen or view.closed  # no further events will arrive
+        if not last and at_us - self._pending_since_us < SETTLED_US and at_us - self._changed_us < LATE_US:
             return []
-        self._said = current
-        self._next = None
-        text = sentence_for_listener(view, self._told)
+        self._announced = current
+        self._pending = None
+        text = sentence_for_listener(view, self._new_fault_ids)
         _, hint = sentence_and_hint(view)
-        self._told = []
+        self._new_fault_ids = []
         return [f"{ended(text)} {hint.command}" if hint is not None and self._advises else ended(text)]

@@ -1,4 +1,4 @@
-"""`faultline attach [RUN]`: another seat at a running lab."""
+"""`faultline attach [RUN]`: attach another client to a running lab, or stop the lab."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ from cluster.core.errors import EnvironmentFailed, UsageError
 def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, ascii_only: bool) -> int:
     """Attach to a running lab.
 
-    RUN is the lab's name or number. It can be omitted if only one lab is running; otherwise the running labs are listed.
+    RUN is the lab's name or number. It can be omitted if only one lab is running; otherwise the running labs are
+    listed.
     """
     from cluster.processes.rundir import base_dir, find, other_bases, running
     from tui.cli.dashboard import end_lab, need_terminal, only_lines, run_attached
@@ -49,17 +50,17 @@ def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, asci
 
 
 async def _list_labs(labs: Sequence[Path]) -> list[str]:
-    """A line each: its number, how it is, and its name."""
-    told = await asyncio.gather(*map(_state_of_lab, labs))
-    cells = max(map(len, told))
+    """Return one line per lab, with its number, status and name."""
+    states = await asyncio.gather(*map(_fetch_status, labs))
+    width = max(map(len, states))
     return [
-        f"{number:>3}  {text:<{cells}}   {path.name}"
-        for number, (text, path) in enumerate(zip(told, labs, strict=True), 1)
+        f"{number:>3}  {text:<{width}}   {path.name}"
+        for number, (text, path) in enumerate(zip(states, labs, strict=True), 1)
     ]
 
 
-async def _state_of_lab(lab: Path) -> str:
-    """From an observer's seat, taken for a moment."""
+async def _fetch_status(lab: Path) -> str:
+    """Attach briefly as an observer and return the lab's one-line status."""
     from cluster.session.live import LiveSession
     from tui.cli.summary import at_a_glance
 

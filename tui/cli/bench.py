@@ -1,7 +1,7 @@
-"""`faultline bench KIND`: a measurement made here and now, with the machine it was made on.
+"""`faultline bench KIND`: run a benchmark and print its results with a description of the machine.
 
-Law 1: kinds are the files of `tui/tools/bench/kinds`, loaded when asked for; this file knows none of them by name.
-Law 2: a target that was missed is a figure, not an error: the exit code says only whether the measurement could be made.
+Benchmarks are the modules of `tui.tools.bench.suites`, discovered and imported on demand. A missed target is not an
+error: the exit code shows only whether the benchmark could run.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from tui.cli.exits import GOOD
 
 
 def kinds() -> list[str]:
-    """What can be measured."""
+    """Return the names of the available benchmarks."""
     import tui.tools.bench.suites
 
     return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))
@@ -33,7 +33,7 @@ def _load(kind: str) -> ModuleType:
 
 
 class Kinds(click.Group):
-    """One command per kind, made from its `PARAMETERS` and its docstring."""
+    """A group with one subcommand per benchmark module, built from the module's `PARAMETERS` and docstring."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return kinds()
@@ -60,15 +60,15 @@ def command() -> None:
 def _run(name: str, kind: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
     from tui.tools.bench.machine import machine, machine_line
 
-    # As Ctrl-C: what was started is ended in order.
+    # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    here = machine()
-    report = kind.measure(_tell, **parameters)
+    host = machine()
+    report = kind.measure(_print_progress, **parameters)
     targets = [target.document() for target in report.targets]
     if as_json:
-        print(json.dumps({"bench": name, "machine": here, **report.document, "targets": targets}, ensure_ascii=False))
+        print(json.dumps({"bench": name, "machine": host, **report.document, "targets": targets}, ensure_ascii=False))
         return GOOD
-    print(f"{name} on {machine_line(here)}\n")
+    print(f"{name} on {machine_line(host)}\n")
     print("\n".join(report.lines))
     if report.targets:
         print("Targets")
@@ -76,5 +76,5 @@ def _run(name: str, kind: ModuleType, as_json: bool, parameters: dict[str, Any])
     return GOOD
 
 
-def _tell(line: str) -> None:
+def _print_progress(line: str) -> None:
     print(f"bench: {line}", file=sys.stderr, flush=True)

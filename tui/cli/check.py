@@ -1,4 +1,4 @@
-"""`faultline check HISTORY…`: is what clients saw explainable, and if not, in as few operations as show it, why not."""
+"""`faultline check HISTORY…`: check client histories for linearizability and show a small counterexample."""
 
 from __future__ import annotations
 
@@ -33,12 +33,9 @@ from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, complain
 from tui.cli.witness_picture import WIDTH
 
 EXIT = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
-_JEPSEN = b"JEPSEN"  # so test.jepsen begins
-_JEPSEN_HISTORY_FILES = (
-    "history.edn",
-    "history.txt",
-    "jepsen.log",
-)  # in a directory below Jepsen's store, the best first
+_JEPSEN = b"JEPSEN"  # magic bytes of test.jepsen
+# Files in a Jepsen store directory, in order of preference.
+_JEPSEN_HISTORY_FILES = ("history.edn", "history.txt", "jepsen.log")
 _WORST_FIRST = (VIOLATION, USAGE, UNKNOWN, GOOD)
 
 EPILOG = """\b
@@ -52,8 +49,8 @@ HISTORY is a file, or - for standard input. Formats:
   edn          {:type :invoke, :process 4, :f :write, :value 1, :time 5}
   jepsen-log   INFO  jepsen.util - 4  :invoke  :write  1
 
-Recordings from `faultline live --record` and Jepsen's history.edn, history.txt and jepsen.log are accepted unchanged, as are arrays of
-records, UTF-16 and gzip.
+Recordings from `faultline live --record` and Jepsen's history.edn, history.txt and jepsen.log are accepted
+unchanged, as are arrays of records, UTF-16 and gzip.
 
 \b
 Each operation has two records: invoke, then one of these results:
@@ -66,11 +63,12 @@ Operations by model:
   register   read, write, cas [expected new]
   kv         the same, plus get, put, append, delete
 
-Give the key in the `key` field, or write every value as [key value]. Without keys, the history describes one register. Records that are
-not operations are skipped, and counted in the report.
+Give the key in the `key` field, or write every value as [key value]. Without keys, the history describes one register.
+Records that are not operations are skipped, and counted in the report.
 
-To record your own system, have each client log `invoke` before it sends a request, and the result when the response arrives. If clients
-write separate files, concatenate them. Records are ordered by `time`, in integer nanoseconds from one clock:
+To record your own system, have each client log `invoke` before it sends a request, and the result when the response
+arrives. If clients write separate files, concatenate them. Records are ordered by `time`, in integer nanoseconds from
+one clock:
 
 \b
   cat client-*.jsonl | faultline check -
@@ -83,8 +81,9 @@ If your log has one record per operation, with start and end times, split it wit
      {type: (if .status == 200 then "ok" else "info" end), time: .end})
   ' LOG | faultline check -
 
-Initial values are unknown, except in a lab recording, which starts empty. If the verdict depends on one, the verdict is "unknown" and
-the report names the value to pass: a number (--initial 0), a quoted string (--initial '"a"'), or nil for an absent key.
+Initial values are unknown, except in a lab recording, which starts empty. If the verdict depends on one, the verdict is
+"unknown" and the report names the value to pass: a number (--initial 0), a quoted string (--initial '"a"'), or nil
+for an absent key.
 
 \b
 Exit codes (with several histories, 1 takes precedence, then 2, then 3):
@@ -128,24 +127,24 @@ def command(
     histories: tuple[str, ...], model: str | None, name: str | None, steps: int, initial: str | None, as_json: bool
 ) -> int:
     """Check client histories for linearizability."""
-    asked = CheckOptions(
+    options = CheckOptions(
         model or "", name or "", steps, UNSTATED if initial is None else said(initial), as_json, len(histories) > 1
     )
     if len(histories) == 1:
-        code, told = _judge_and_print(histories[0], asked)
+        code, report = _check_and_print(histories[0], options)
         if as_json:
-            print(msgspec.json.encode(told).decode())
+            print(msgspec.json.encode(report).decode())
         return code
     codes: list[int] = []
     documents: list[dict[str, Any]] = []
     for history in histories:
         try:
-            code, told = _judge_and_print(history, asked)
+            code, report = _check_and_print(history, options)
         except UsageError as refused:
             code = complain(str(refused), USAGE)
-            told = {"verdict": "malformed", "error": str(refused)}
+            report = {"verdict": "malformed", "error": str(refused)}
         codes.append(code)
-        documents.append({"history": history, **told})
+        documents.append({"history": history, **report})
     worst = next(code for code in _WORST_FIRST if code in codes)
     if as_json:
         print(
@@ -155,7 +154,12 @@ def command(
 
 
 class CheckOptions(NamedTuple):
-    """`initial`: a first value, or `UNSTATED`. `others`: more histories follow, so a long answer ends with an empty line."""
+    """The options of one `check` invocation.
+
+    Attributes:
+        initial: The initial value of every key, or `UNSTATED`.
+        others: Whether several histories are checked. A multi-line report then ends with an empty line.
+    """
 
     model: str
     format: str
@@ -165,38 +169,42 @@ class CheckOptions(NamedTuple):
     others: bool
 
 
-def _judge_and_print(history: str, asked: CheckOptions) -> tuple[int, dict[str, Any]]:
-    """The exit code and the document; unless that was asked for, the answer is printed: the verdict first. Raises `UsageError`."""
-    began = time.perf_counter()
+def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str, Any]]:
+    """Check one history and return the exit code and the JSON report. Raise `UsageError` for malformed input.
+
+    Without `--json`, print the text report and return an empty dict. The verdict is printed before the witness is
+    built, which can be slow.
+    """
+    started = time.perf_counter()
     where = "standard input" if history == "-" else history
     progress = Progress(where)
     try:
         with _without_garbage_collection():
-            operations, recorded = _operations(history, asked, progress)
+            operations, recorded = _load_operations(history, options, progress)
         # A lab begins with an empty store.
-        initial = None if recorded and asked.initial == UNSTATED else asked.initial
-        judgement = judge(operations, asked.steps, initial, progress.judging(operations.count))
+        initial = None if recorded and options.initial == UNSTATED else options.initial
+        result = judge(operations, options.steps, initial, progress.judging(operations.count))
     except (Malformed, NotText) as refused:
         raise UsageError(f"{where}:{refused.line}: {refused.reason}") from None
     except MemoryError:
         raise EnvironmentFailed(f"{where}: not enough memory to check this history") from None
     finally:
         progress.end()
-    ms = round((time.perf_counter() - began) * 1_000, 3)
-    if not asked.as_json:
-        print(seen(verdict(where, operations, judgement, ms)), flush=True)
-    found = [witness(finding, operations.by_key[finding.key]) for finding in judgement.findings[:1]]
-    if not asked.as_json:
-        lines = explanation(operations, judgement, found, _width(), asked.others)
-        print(
-            "".join(f"{seen(line)}\n" for line in (*lines, *[""] * (asked.others and lines != []))), end="", flush=True
-        )
-    return EXIT.get(judgement.verdict, UNKNOWN), document(operations, judgement, found, ms) if asked.as_json else {}
+    ms = round((time.perf_counter() - started) * 1_000, 3)
+    if not options.as_json:
+        print(seen(verdict(where, operations, result, ms)), flush=True)
+    found = [witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
+    if not options.as_json:
+        lines = explanation(operations, result, found, _width(), options.others)
+        if lines and options.others:
+            lines.append("")
+        print("".join(f"{seen(line)}\n" for line in lines), end="", flush=True)
+    return EXIT.get(result.verdict, UNKNOWN), document(operations, result, found, ms) if options.as_json else {}
 
 
 @contextmanager
 def _without_garbage_collection() -> Iterator[None]:
-    """Nothing that is read is garbage before it was judged: looking through a long history for some takes a tenth of the time."""
+    """Disable garbage collection while loading. All records stay live, and scanning them costs 10% of the time."""
     collects = gc.isenabled()
     gc.disable()
     try:
@@ -211,29 +219,29 @@ def _width() -> int:
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else WIDTH
 
 
-# ---- in -------------------------------------------------------------------------------------------------------------
+# ---- input ----------------------------------------------------------------------------------------------------------
 
 
-def _operations(history: str, asked: CheckOptions, progress: Progress) -> tuple[Operations, bool]:
-    """What the history says was done, and whether it is a recording."""
-    passed = SkipReasons()
-    found, recorded = _entries(history, asked.format, passed)
-    if not recorded and Path(history).is_file():  # which can be read once more
-        operations = operations_in_order(progress.reading(found), asked.model, passed)
+def _load_operations(history: str, options: CheckOptions, progress: Progress) -> tuple[Operations, bool]:
+    """Load a history. Return its operations and whether it came from a lab recording."""
+    skipped = SkipReasons()
+    found, recorded = _read_entries(history, options.format, skipped)
+    if not recorded and Path(history).is_file():  # a regular file can be reread if the fast path fails
+        operations = operations_in_order(progress.reading(found), options.model, skipped)
         if operations is not None:
             return operations, recorded
-        passed = SkipReasons()
-        found, _ = _entries(history, asked.format, passed)
-    return operations_of_entries(progress.reading(found), asked.model, passed), recorded
+        skipped = SkipReasons()
+        found, _ = _read_entries(history, options.format, skipped)
+    return operations_of_entries(progress.reading(found), options.model, skipped), recorded
 
 
-def _entries(history: str, name: str, passed: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
-    """What the history holds, and whether it is a recording. The text is let go when the last record was read."""
+def _read_entries(history: str, name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
+    """Return a history's records and whether it is a lab recording. The text is freed after the last record."""
     if Path(history).is_dir():
         inside = next((str(path) for name in _JEPSEN_HISTORY_FILES if (path := Path(history, name)).is_file()), "")
         raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
     if history != "-" and starts_with(history, MARK):
-        return iter(_entries_of_recording(history, passed)), True
+        return iter(_read_recording(history, skipped)), True
     data = read_input(history, HISTORY_BYTES_MAX, LineLimits().check)
     if data.startswith(MARK):
         if history == "-" or not Path(history).is_file():
@@ -241,11 +249,14 @@ def _entries(history: str, name: str, passed: SkipReasons) -> tuple[Iterator[His
         raise UsageError(f"{history} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return entries(_text(data, name), name, passed), False
+    return entries(_decode(data, name), name, skipped), False
 
 
-def _text(data: bytes, name: str) -> str:
-    """A log is full of other programs' words: a byte among them that is no text does no harm, and its reader sees to the operations."""
+def _decode(data: bytes, name: str) -> str:
+    """Decode a history. Tolerate invalid bytes in a Jepsen log, which also contains other programs' output.
+
+    The log parser still rejects invalid bytes inside an operation.
+    """
     try:
         return text_of(data)
     except NotText:
@@ -256,8 +267,8 @@ def _text(data: bytes, name: str) -> str:
         raise
 
 
-def _entries_of_recording(path: str, passed: SkipReasons) -> list[HistoryEntry]:
-    """The client history in a recording; a "line" is the number of its record."""
+def _read_recording(path: str, skipped: SkipReasons) -> list[HistoryEntry]:
+    """Return the client history of a recording. Record numbers serve as line numbers."""
     from cluster.session.playback import Recording
 
     with closing(Recording(path)) as recording:
@@ -265,4 +276,4 @@ def _entries_of_recording(path: str, passed: SkipReasons) -> list[HistoryEntry]:
             raise UsageError(f"{recording.note}: a history with gaps cannot be checked")
         if recording.note:
             print(f"faultline: {recording.note}", file=sys.stderr)
-        return list(jsonl.entries_of_recording(recording.history(), passed))
+        return list(jsonl.entries_of_recording(recording.history(), skipped))

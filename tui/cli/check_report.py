@@ -1,4 +1,4 @@
-"""What `faultline check` says: the report for people, and the JSON document for programs."""
+"""Formats the results of `faultline check` as text and as JSON."""
 
 from __future__ import annotations
 
@@ -24,85 +24,96 @@ _SKIP_LABELS = {
     "fields of other names": "other unknown fields",
     "answers to writes with a value of their own": "values in write responses",
 }
-_FAILED_MEANS = (
-    "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
+_FAIL_HINT = "(`fail` means that the operation had no effect; record an unknown outcome, such as a timeout, as `info`)"
+_SEPARATE_FILES_HINT = (
+    "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
 )
-_PARTS_MEAN = "(each file is checked separately; to combine the clients of one run: `cat FILE… | faultline check -`)"
 
 
 def verdict(where: str, operations: Operations, judgement: Judgement, ms: float) -> str:
-    """The line that comes first."""
+    """Format the first line of the report: the verdict and the size of the history."""
     took = f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1_000:.0f} s"
-    about = f"{_many(operations.count, 'operation')} on {_many(len(operations.by_key), 'key')}, model {operations.model}, {took}"
+    size = f"{_format_count(operations.count, 'operation')} on {_format_count(len(operations.by_key), 'key')}"
+    about = f"{size}, model {operations.model}, {took}"
     return f"{where}: {judgement.verdict.upper().replace('-', ' ')}  ({about})"
 
 
-def _many(count: int, what: str) -> str:
+def _format_count(count: int, what: str) -> str:
     return f"{count} {what}" if count == 1 else f"{count:,} {what}s"
 
 
 def explanation(
     operations: Operations, judgement: Judgement, found: list[Witness], width: int = WIDTH, of_several: bool = False
 ) -> list[str]:
-    """What follows: the first violation as a picture, and whatever else there is to say. `of_several`: it is not the only history."""
+    """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
+
+    `of_several` is set if other histories are checked in the same invocation.
+    """
     lines = []
-    for one in found:
-        parts = wrapped(_PARTS_MEAN, width) if of_several and one.reason and one.reason.kind == UNWRITTEN else []
-        lines += ["", *_headline(one, width), *parts, "", *picture(one, width)]
+    for witness in found:
+        parts = (
+            wrapped(_SEPARATE_FILES_HINT, width)
+            if of_several and witness.reason and witness.reason.kind == UNWRITTEN
+            else []
+        )
+        lines += ["", *_headline(witness, width), *parts, "", *picture(witness, width)]
     others = [finding.key or "the register" for finding in judgement.findings[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
         lines += ["", *wrapped(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
-    lines += _undecided(operations, judgement, width)
+    lines += _undecided_lines(operations, judgement, width)
     if operations.passed_over:
-        told = ", ".join(
+        skipped = ", ".join(
             f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items()
         )
-        lines += wrapped(f"skipped: {told}", width)
+        lines += wrapped(f"skipped: {skipped}", width)
     return lines
 
 
-# ---- a violation ----------------------------------------------------------------------------------------------------
+# ---- violations -----------------------------------------------------------------------------------------------------
 
 
-def _headline(one: Witness, width: int) -> list[str]:
-    culprit = next(entry for entry in one.shown if entry.culprit)
+def _headline(witness: Witness, width: int) -> list[str]:
+    culprit = next(entry for entry in witness.shown if entry.culprit)
     operation = culprit.operation
     at = f" at {operation.node}" if operation.node else ""
-    key = f"key {one.key}: " if one.key else ""
+    key = f"key {witness.key}: " if witness.key else ""
     seen = ", whose effect was observed," if operation.outcome == "fail" else ""
-    because = f": {_why_unexplained(one.reason)}" if one.reason else ""
+    because = f": {_describe_reason(witness.reason)}" if witness.reason else ""
     return [
         *wrapped(f"{key}{did(culprit)} by process {operation.process}{at}{seen} cannot be linearized{because}", width),
-        *(wrapped(_FAILED_MEANS, width) if one.reason and one.reason.kind == FAILED else ()),
-        *wrapped(f"{_start_of_picture(one)}{_left_out(one)}", width),
+        *(wrapped(_FAIL_HINT, width) if witness.reason and witness.reason.kind == FAILED else ()),
+        *wrapped(f"{_initial_value_note(witness)}{_omission_note(witness)}", width),
     ]
 
 
-def _start_of_picture(one: Witness) -> str:
-    if one.reason is not None and one.reason.kind == INITIAL:
+def _initial_value_note(witness: Witness) -> str:
+    if witness.reason is not None and witness.reason.kind == INITIAL:
         return "no single initial value explains both operations"
-    return f"value at the start of the diagram: {value_in_words(one.before)}"
+    return f"value at the start of the diagram: {value_in_words(witness.before)}"
 
 
-def _left_out(one: Witness) -> str:
-    if not one.proven:
-        return f"; the diagram is incomplete: the proof needs {one.left_out} more operations, too many to show"
-    if not one.left_out:
+def _omission_note(witness: Witness) -> str:
+    if not witness.proven:
+        return f"; the diagram is incomplete: the proof needs {witness.left_out} more operations, too many to show"
+    if not witness.left_out:
         return ""
     return (
-        f"; {one.left_out:,} irrelevant operations omitted" if one.left_out > 1 else "; 1 irrelevant operation omitted"
+        f"; {witness.left_out:,} irrelevant operations omitted"
+        if witness.left_out > 1
+        else "; 1 irrelevant operation omitted"
     )
 
 
-def _why_unexplained(reason: Reason) -> str:
+def _describe_reason(reason: Reason) -> str:
     value = value_in_words(reason.value)
     operation = reason.operation
     if operation is None:
         return "no operation had deleted the value" if reason.value is None else f"no operation wrote {value}"
     if reason.kind == INITIAL:
         other = f"the {operation.said} by process {operation.process} (line {operation.line})"
-        return f"it needs the initial value {value}, but {other} needs the initial value {value_in_words(observed_value(operation))}"
+        other_value = value_in_words(observed_value(operation))
+        return f"it needs the initial value {value}, but {other} needs the initial value {other_value}"
     if reason.kind == OVERWRITTEN:
         new = "a delete" if operation.value is None else value_in_words(operation.value)
         return f"{new} had replaced {value} before this operation started (line {operation.line})"
@@ -113,10 +124,10 @@ def _why_unexplained(reason: Reason) -> str:
     return f"{what}, after this operation had finished (line {operation.line})"
 
 
-# ---- no verdict -----------------------------------------------------------------------------------------------------
+# ---- undecided keys -------------------------------------------------------------------------------------------------
 
 
-def _undecided(operations: Operations, judgement: Judgement, width: int) -> list[str]:
+def _undecided_lines(operations: Operations, judgement: Judgement, width: int) -> list[str]:
     lines: list[str] = []
     others = {key: why for key, why in judgement.undecided.items() if key not in judgement.first_values}
     for key, why in list(others.items())[:_UNDECIDED_SHOWN]:
@@ -126,17 +137,18 @@ def _undecided(operations: Operations, judgement: Judgement, width: int) -> list
     if not operations.completed:
         lines.append("no operation returned ok: the history proves nothing")
     if judgement.first_values:
-        lines += _first_values(judgement.first_values, len(operations.by_key), width)
+        lines += _initial_value_lines(judgement.first_values, len(operations.by_key), width)
     return lines
 
 
-def _first_values(found: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
-    """Where only the unknown first value speaks against a key: which values would explain it, and how to say so."""
+def _initial_value_lines(found: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
+    """Describe the keys whose verdict depends on the unknown initial value, and suggest `--initial` values."""
     lines = [""]
     for key, values in list(found.items())[:_UNDECIDED_SHOWN]:
         which = f"key {key}" if key else "the register"
         lines += wrapped(
-            f"the verdict for {which} depends on its unknown initial value: linearizable if that value was {either(values)}",
+            f"the verdict for {which} depends on its unknown initial value: "
+            f"linearizable if that value was {either(values)}",
             width,
         )
     if len(found) > _UNDECIDED_SHOWN:
@@ -144,18 +156,14 @@ def _first_values(found: dict[str, tuple[State, ...]], keys: int, width: int) ->
     common = next(
         (value for value in next(iter(found.values())) if all(value in values for values in found.values())), None
     )
-    did = (
-        f"pass `--initial {shlex.quote(common)}` if {'every key' if keys > 1 else 'the key'} started with that value; "
-        if common is not None
-        else ""
-    )
-    return [
-        *lines,
-        *wrapped(f"{did}pass `--initial nil` if the store started empty (the history is then not linearizable)", width),
-    ]
+    advice = "pass `--initial nil` if the store started empty (the history is then not linearizable)"
+    if common is not None:
+        subject = "every key" if keys > 1 else "the key"
+        advice = f"pass `--initial {shlex.quote(common)}` if {subject} started with that value; {advice}"
+    return [*lines, *wrapped(advice, width)]
 
 
-# ---- for programs ---------------------------------------------------------------------------------------------------
+# ---- JSON -----------------------------------------------------------------------------------------------------------
 
 
 def document(operations: Operations, judgement: Judgement, found: list[Witness], ms: float) -> dict[str, Any]:
@@ -174,14 +182,14 @@ def document(operations: Operations, judgement: Judgement, found: list[Witness],
     }
 
 
-def _witness_document(one: Witness) -> dict[str, Any]:
-    """Values are EDN text, so that 1 and "1" differ; times are the history's own, in nanoseconds."""
+def _witness_document(witness: Witness) -> dict[str, Any]:
+    """Build the JSON witness. Values are EDN text, so that 1 and "1" differ. Times are the history's nanoseconds."""
     return {
-        "key": one.key,
-        "before": one.before,
-        "left_out": one.left_out,
-        "proven": one.proven,
-        "reason": None if one.reason is None else _plain_reason(one.reason),
+        "key": witness.key,
+        "before": witness.before,
+        "left_out": witness.left_out,
+        "proven": witness.proven,
+        "reason": None if witness.reason is None else _reason_document(witness.reason),
         "operations": [
             {
                 "process": entry.operation.process,
@@ -197,12 +205,12 @@ def _witness_document(one: Witness) -> dict[str, Any]:
                 "could_see_more": entry.more,
                 "culprit": entry.culprit,
             }
-            for entry in one.shown
+            for entry in witness.shown
         ],
     }
 
 
-def _plain_reason(reason: Reason) -> dict[str, Any]:
+def _reason_document(reason: Reason) -> dict[str, Any]:
     return {
         "kind": reason.kind,
         "value": reason.value,

@@ -1,4 +1,4 @@
-"""`faultline compile`: machine code of the hot path, for long sweeps of the simulator."""
+"""`faultline compile`: compile the hot modules to native code, to speed up long simulator sweeps."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ Examples:
 def command(take_away: bool, as_json: bool) -> int:
     """Compile the protocol state machines, the simulator and the checker.
 
-    Compiling is optional and roughly halves simulation time. The compiled modules are used only after test seeds give identical results
-    with and without them. If the sources change, they are used instead until you compile again.
+    Compiling is optional and roughly halves simulation time. The compiled modules are used only after test seeds give
+    identical results with and without them. If the sources change, faultline runs from source until you compile again.
 
     Requires a C compiler and the Python headers, and outside a checkout the 'native' extra.
     """

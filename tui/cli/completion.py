@@ -1,4 +1,4 @@
-"""`faultline completion SHELL`: the script that a shell sources."""
+"""`faultline completion SHELL`: print the shell completion script."""
 
 from __future__ import annotations
 

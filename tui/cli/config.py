@@ -1,4 +1,4 @@
-"""`faultline config`: the settings, and where each is from."""
+"""`faultline config`: print the dashboard settings and their sources."""
 
 from __future__ import annotations
 

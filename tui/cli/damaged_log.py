@@ -1,4 +1,4 @@
-"""What is said of a damaged log when the readable part of it is taken nevertheless."""
+"""Describes the data that is lost when only the readable part of a damaged log is used."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 
 def left_out(damage: Sequence[str], last: int, last_seen: int) -> list[str]:
-    """One line for each damaged place, and one for what is known to have stood there. `last`: the last entry that was taken."""
+    """Return one line per damaged location and one for the lost entries. `last` is the last index that was kept."""
     lines = [f"log damaged; discarded everything from: {place}" for place in damage]
     if last_seen > last:
         lines.append(f"entries {last + 1} to {last_seen} are lost, and possibly later ones")

@@ -1,7 +1,7 @@
-"""The dashboard's way in: a terminal, a session, the app, and a clean way out.
+"""Starts the dashboard: checks the terminal, opens a session, runs the app and shuts it down.
 
-Law 1: who waits for a key's effect waits for no one else: what can be loaded early is, and what stays for good is not collected.
-Law 2: the terminal is given back as it was, however the dashboard ends.
+To keep input latency low, modules are loaded early and long-lived objects are excluded from garbage collection. The
+terminal is restored however the dashboard exits.
 """
 
 from __future__ import annotations
@@ -38,25 +38,26 @@ from tui.state import UiState
 if TYPE_CHECKING:
     from tui.app import DashboardOptions, FaultlineApp
 
-# Textual paints what a frame has changed at its own next tick, read at import. Frames are few, so ticks may be close: half of 8 ms.
+# Textual paints changes on its next tick and reads the tick rate at import. Frames are rare, so a high rate is cheap;
+# it makes the average wait half of an 8 ms tick.
 os.environ.setdefault("TEXTUAL_FPS", "120")
-# Keys come in on one thread and pictures go out on another: at the default of 5 ms each would wait so long for a busy third.
+# Input and output have their own threads. With the default of 5 ms, each would wait that long for a busy main thread.
 SWITCH_INTERVAL_S = 0.0005
-# By then it stands, and until then nothing is garbage.
+# Garbage collection stays off for this long: startup creates no garbage, and the first frame is drawn by then.
 FIRST_PICTURE_WITHIN_S = 1.0
-UNDRAWABLE = ("dumb", "unknown")  # TERM of terminals whose cursor cannot be moved
+UNDRAWABLE = ("dumb", "unknown")  # TERM values of terminals without cursor addressing
 
 
 def only_lines() -> bool:
-    """Whether somebody sits at a terminal that shows text and nothing else."""
+    """Return whether the user is at a terminal that can only print lines of text."""
     return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") in UNDRAWABLE
 
 
 def need_terminal() -> None:
-    """Raises `EnvironmentFailed` when there is none to draw on."""
+    """Raise `EnvironmentFailed` unless the terminal can show the dashboard. Also unset COLUMNS and LINES."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise EnvironmentFailed("the dashboard needs a terminal (to run without one: faultline live --headless)")
-    for name in ("COLUMNS", "LINES"):  # exported once, they would hold for every size that the terminal takes later
+    for name in ("COLUMNS", "LINES"):  # if exported, they would override the size after every resize
         os.environ.pop(name, None)
     if os.environ.get("TERM") in UNDRAWABLE:
         raise EnvironmentFailed(
@@ -65,7 +66,7 @@ def need_terminal() -> None:
 
 
 def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, reads_stdin: bool) -> int:
-    """Start a lab and sit down at it."""
+    """Start a lab and show it in the dashboard. Return the exit code."""
     if reads_stdin:
         try:
             os.dup2(os.open("/dev/tty", os.O_RDWR), 0)
@@ -76,23 +77,23 @@ def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, 
 
 
 def run_attached(run_dir: str, *, observe: bool, theme: str, ascii_only: bool) -> int:
-    """Another seat at a running lab."""
+    """Attach the dashboard to a running lab. Return the exit code."""
     return asyncio.run(_attach_and_show(run_dir, observe, theme, ascii_only))
 
 
 def end_lab(run_dir: str) -> int:
-    """End a running lab, whoever sits there."""
+    """Stop a running lab, even if other clients are attached."""
     return asyncio.run(_end_lab(run_dir))
 
 
 def show(session: Session, initial: ClusterView, ui: UiState, theme: str) -> int:
-    """Any session in the dashboard, until the person leaves."""
+    """Show a session in the dashboard until the user quits. Return the exit code."""
     return asyncio.run(_show(session, initial, ui, theme))
 
 
 async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bool) -> int:
-    # Textual takes as long to load as a lab to open.
-    gc.disable()  # until `run_app`: nothing of this is garbage
+    # Importing Textual takes as long as starting a lab, so do both concurrently.
+    gc.disable()  # startup creates no garbage; `run_app` schedules collection
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
@@ -101,23 +102,23 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
         session.peek(first_rows.hear)
         await loading
         code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), first_rows)
-    _tell_if_it_goes_on(session)
+    _report_if_still_running(session)
     if spec.record:
-        _tell(f"to replay this run: faultline replay {quote_path(spec.record)}")
+        _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
     return code
 
 
 async def _attach_and_show(run_dir: str, observe: bool, theme: str, ascii_only: bool) -> int:
     session = await LiveSession.attach(run_dir, observer=observe)
     code = await _show(session, session.initial, UiState(ascii=ascii_only, observer=observe), theme)
-    _tell_if_it_goes_on(session)
+    _report_if_still_running(session)
     return code
 
 
 async def _end_lab(run_dir: str) -> int:
     session = await LiveSession.attach(run_dir)
     await session.close(end=True)
-    _tell(f"lab {session.run_dir.name} stopped")
+    _print_notice(f"lab {session.run_dir.name} stopped")
     return GOOD
 
 
@@ -136,11 +137,11 @@ async def _show(
     signalled = await run_app(app, session, script, first_rows)
     if ui.mode != "REPLAY":
         from tui.cli.script_report import format_rows, script_rows
-        from tui.cli.summary import farewell  # nobody waits for a picture any more
+        from tui.cli.summary import farewell  # imported late to keep startup fast
 
         for row in format_rows(script_rows(line.document() for line in script.results.snapshot())):
-            _tell(row)
-        _tell(farewell(app.store.view))
+            _print_notice(row)
+        _print_notice(farewell(app.store.view))
     if signalled:
         return INTERRUPTED
     if app.lost:
@@ -149,21 +150,17 @@ async def _show(
 
 
 def _draws_ascii(ui: UiState) -> bool:
-    """As `configured_app` finds it, before a theme can be looked for."""
+    """Resolve the ASCII setting as `configured_app` does, without loading themes."""
     from tui.shell.config import merged_config
 
-    return (
-        merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",)).of(
-            "signs"
-        )
-        == "ascii"
-    )
+    config = merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",))
+    return config.of("signs") == "ascii"
 
 
 def configured_app(
     session: Session, initial: ClusterView, ui: UiState, theme: str, staging: DashboardOptions
 ) -> FaultlineApp:
-    """The dashboard as this person has settled it; options come first."""
+    """Build the app from the user's configuration, which command-line options override."""
     from tui.app import FaultlineApp
     from tui.shell.config import merged_config
 
@@ -178,62 +175,63 @@ def configured_app(
 async def run_app(
     app: FaultlineApp, session: Session, script: ScriptTracker | None = None, first_rows: FirstRows | None = None
 ) -> list[signal.Signals]:
-    """Until the person leaves, and everything of the dashboard's is ended. Returns the signals that came."""
+    """Run the app until it exits, then close it and the session. Return the termination signals received."""
     from rich.console import Console
 
     from tui.shell.config import keep_lines
     from tui.terminal.driver import TerminalOutputDriver
 
-    # Textual catches an exception in a handler, prints it to this console, and returns normally with `return_code` set.
+    # Textual catches a handler's exception, prints it to this console, and returns normally with `return_code` set.
     app.error_console = Console(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
     )
     before = app.store.ui.past
     taken = first_rows.hand_on if first_rows is not None else None
-    app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]  # it is called, and nothing else
+    # Textual only calls `driver_class`, so a partial can stand in for the class.
+    app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.disable()
     loop = asyncio.get_running_loop()
     loop.call_later(FIRST_PICTURE_WITHIN_S, collect_while_quiet, loop, lambda: app.store.ui)
-    signalled = _leave_on_signals(app)
+    signalled = _exit_on_signals(app)
     async with asyncio.TaskGroup() as tasks:
-        conductor = tasks.create_task(play_once_ready(app.store, session, script or ScriptTracker()))
+        script_task = tasks.create_task(play_once_ready(app.store, session, script or ScriptTracker()))
         try:
             await app.run_async(mouse=app.takes_mouse)
         finally:
-            conductor.cancel()
+            script_task.cancel()
             keep_lines(state_home(), before, app.store.ui.past)
             await app.context.close()
             await session.close()
     for complaint in app.complaints:
-        _tell(complaint)
+        _print_notice(complaint)
     if app.return_code:
         raise EnvironmentFailed(f"internal error: the dashboard crashed ({TRACEBACK_HINT})")
     return signalled
 
 
-def _leave_on_signals(app: FaultlineApp) -> list[signal.Signals]:
-    """Law 2: asked to end from outside, the app leaves by its own door. Returns the signals that came, as they come."""
-    came: list[signal.Signals] = []
+def _exit_on_signals(app: FaultlineApp) -> list[signal.Signals]:
+    """Make termination signals exit the app cleanly, restoring the terminal. Return the list that collects them."""
+    received: list[signal.Signals] = []
 
     def leave(signum: signal.Signals) -> None:
-        came.append(signum)
+        received.append(signum)
         app.exit()
 
     for signum in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(signum) is not signal.SIG_IGN:
             asyncio.get_running_loop().add_signal_handler(signum, leave, signum)
-    return came
+    return received
 
 
-def _tell_if_it_goes_on(session: LiveSession) -> None:
-    """Kept, or with other operators at it."""
+def _report_if_still_running(session: LiveSession) -> None:
+    """Print how to reattach if the lab is still running because of `--keep` or other attached operators."""
     name = session.run_dir.name
     if session.run_dir.exists():
-        _tell(f"the lab is still running; to reattach: faultline attach {name}")
-        _tell(f"to stop it: faultline attach --stop {name}")
+        _print_notice(f"the lab is still running; to reattach: faultline attach {name}")
+        _print_notice(f"to stop it: faultline attach --stop {name}")
 
 
-def _tell(text: str) -> None:
-    """Said once the terminal is a terminal again."""
+def _print_notice(text: str) -> None:
+    """Print a message to standard error. Call this only after the terminal has been restored."""
     print(with_whole_words(f"faultline: {as_typed(text)}"), file=sys.stderr)

@@ -1,7 +1,7 @@
-"""`faultline debug SEED|REPRO|RECORDING`: a run step by step, with the causes of what happens, and other futures of a simulated one.
+"""`faultline debug SEED|REPRO|RECORDING`: step through a run, trace causes, and branch a simulated run.
 
-Law 1: 0 all lines were answered, 1 and the run, as far as it is known, breaks a law; 2 a line means nothing; 3 a place is not in this run,
-       or it is not the one that was recorded.
+Exit codes: 0 all commands succeeded; 1 they succeeded, and the run has a known invariant violation; 2 invalid command;
+3 a target is not in this run, or the run differs from the recorded one.
 """
 
 from __future__ import annotations
@@ -139,10 +139,12 @@ def command(
     Opens a simulator seed, a repro or a recording. With --live, it starts a real cluster and stops it at breakpoints.
     """
     if live:
-        _refuse_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes"))
+        _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes"))
         if not asked and not as_json and has_screen():
-            return show_live(_lab(what, nodes, mistakes), _write, for_us)
-        return answer_live(_lab(what, nodes, mistakes), for_us, _lines(asked), HELP, _write, as_json=as_json)
+            return show_live(_build_lab_spec(what, nodes, mistakes), _write, for_us)
+        return answer_live(
+            _build_lab_spec(what, nodes, mistakes), for_us, _require_commands(asked), HELP, _write, as_json=as_json
+        )
     if not what:
         raise UsageError("nothing to debug: give a seed such as 4, a repro, a recording, or --live for a real cluster")
     from cluster.session.recording import Recording
@@ -151,37 +153,37 @@ def command(
 
     debugger: Reader[Any]
     if _is_recording(what):
-        _refuse_options(ctx, "cannot be used with a recording")
-        debugger = _recorded(Recording(what), what)
+        _reject_options(ctx, "cannot be used with a recording")
+        debugger = _open_recording(Recording(what), what)
         source = what
-        other = ""
+        warning = ""
     elif what.isascii() and what.isdigit() and len(what) < 19:
-        usual = "none" if calm or script else "all"
+        default_faults = "none" if calm or script else "all"
         setup = Setup(
             seed=int(what),
             nodes=nodes,
             steps=steps,
-            faults=faults_named(faults or usual),
+            faults=faults_named(faults or default_faults),
             mistakes=mistakes,
             clients=clients,
             calm=calm,
-            schedule=_schedule(script) if script else None,
+            schedule=_read_schedule(script) if script else None,
         )
         check_setup(setup)
         debugger = Debugger(setup, _write)
         source = f"seed {what}"
-        other = ""
+        warning = ""
     else:
-        _refuse_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
+        _reject_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
         source = what
-        debugger, other = _open_repro(what, rerun=rerun)
+        debugger, warning = _open_repro(what, rerun=rerun)
     debugger.formats["svg"] = drawn_svg
     if not asked and not as_json and has_screen():
-        return show(debugger, source, other)
-    return answered(debugger, _lines(asked), what, HELP, as_json=as_json, other=other)
+        return show(debugger, source, warning)
+    return answered(debugger, _require_commands(asked), what, HELP, as_json=as_json, other=warning)
 
 
-def _lines(asked: tuple[str, ...]) -> tuple[str, ...]:
+def _require_commands(asked: tuple[str, ...]) -> tuple[str, ...]:
     if not asked:
         raise UsageError(
             "no commands given: use --do 'to role leader' --do why, or --do - to read standard input (see --help)"
@@ -189,8 +191,8 @@ def _lines(asked: tuple[str, ...]) -> tuple[str, ...]:
     return asked
 
 
-def _lab(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec:
-    """The one that `faultline live` would start, with nodes that report their turns from the first on."""
+def _build_lab_spec(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec:
+    """Build the spec that `faultline live` would use, with step reporting enabled from the start."""
     from cluster.supervisor.profiles import check_spec
 
     if seed and not (seed.isascii() and seed.isdigit() and int(seed) <= SEED_MAX):
@@ -208,8 +210,8 @@ def _write(name: str, data: bytes) -> None:
     put_in_place(Path(name), data)
 
 
-def _schedule(path: str) -> tuple[str, ...]:
-    """The faults of a run, timed from its beginning."""
+def _read_schedule(path: str) -> tuple[str, ...]:
+    """Read a fault script and return it as a schedule, timed from the start of the run."""
     from cluster.commands import parse_script
     from cluster.sim.schedule import written
 
@@ -217,7 +219,7 @@ def _schedule(path: str) -> tuple[str, ...]:
     return tuple(map(written, parse_script(text, name)))
 
 
-# ---- a recording ------------------------------------------------------------------------------------------------------
+# ---- recordings -----------------------------------------------------------------------------------------------------
 
 
 def _is_recording(path: str) -> bool:
@@ -226,8 +228,8 @@ def _is_recording(path: str) -> bool:
     return starts_with(path, MARK)
 
 
-def _recorded(recording: Recording, path: str) -> Reader[Any]:
-    """Raises `UsageError` for one without messages."""
+def _open_recording(recording: Recording, path: str) -> Reader[Any]:
+    """Load a recording into a debugger and close it. Raise `UsageError` if it has no messages."""
     from cluster.causes.reader import Reader
     from cluster.session.reported import run_of
 
@@ -242,11 +244,11 @@ def _recorded(recording: Recording, path: str) -> Reader[Any]:
         recording.close()
 
 
-# ---- a repro ----------------------------------------------------------------------------------------------------------
+# ---- repros ---------------------------------------------------------------------------------------------------------
 
 
 def _open_repro(path: str, *, rerun: bool) -> tuple[Reader[Any], str]:
-    """Open a repro at its violation. Return the debugger, and a warning if it does not show a replay of the stored run."""
+    """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
     from cluster.sim.debugger import Debugger
     from cluster.sim.repro import is_same_run, try_replay
     from tui.cli.repro_files import divergence_note, has_usable_recording, load_repro, open_stored_recording
@@ -258,7 +260,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[Reader[Any], str]:
     warning = "" if same else divergence_note(repro, path, shows_recording=shows_recording)
     debugger: Reader[Any]
     if shows_recording:
-        debugger = _recorded(open_stored_recording(repro, path), path)
+        debugger = _open_recording(open_stored_recording(repro, path), path)
         has_violation = debugger.run.violation is not None
     elif outcome is None:
         raise UsageError(warning)
@@ -270,8 +272,8 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[Reader[Any], str]:
     return debugger, warning
 
 
-def _refuse_options(ctx: click.Context, why: str, allowed: tuple[str, ...] = ()) -> None:
-    """Those that make a run."""
+def _reject_options(ctx: click.Context, why: str, allowed: tuple[str, ...] = ()) -> None:
+    """Raise `UsageError` if the command line has run setup options other than `allowed`."""
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
         for parameter in ctx.command.params

@@ -1,8 +1,9 @@
-"""Lines of the debugger without a screen: answered in order, or as somebody types them.
+"""Runs debugger commands without the full-screen UI, from `--do`, standard input or an interactive prompt.
 
-Law 1: lines are answered in order on standard output; the first that cannot be answered ends them, and is told on standard error.
-       Somebody who types them is told as well, and goes on.
-Law 2: each line of a pipe is answered when it comes: who writes into it may decide by the answer what to ask next.
+Invariants:
+- Commands run in order and print to standard output. The first failure is reported on standard error and ends the run,
+  except at the interactive prompt.
+- Each line from a pipe is executed on arrival, so the writer can choose the next command from the output.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from tui.cli.typed_commands import as_typed
 
 
 class Known(Protocol):
-    """Of a run: how much of it is known, and whether a law is broken in it."""
+    """The part of a run that the report needs: its known length and its violation, if any."""
 
     @property
     def played(self) -> int: ...
@@ -43,7 +44,7 @@ class Known(Protocol):
 
 
 class Answering(Protocol):
-    """A debugger, of whatever."""
+    """The interface shared by the simulated, recorded and live debuggers."""
 
     @property
     def run(self) -> Known: ...
@@ -54,7 +55,7 @@ class Answering(Protocol):
 
 
 def drawn_svg(story: Story, first: int, last: int) -> Export:
-    """The picture of a run. What draws it is loaded for that alone."""
+    """Export steps `first` to `last` as SVG. The renderer is imported on demand."""
     from tui.modes.debugger.svg_export import export_svg
 
     return export_svg(story, first, last)
@@ -63,30 +64,31 @@ def drawn_svg(story: Story, first: int, last: int) -> Export:
 def answered(
     debugger: Answering, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = ""
 ) -> int:
-    """All that was asked. `other`: why this is not the run that was recorded. Returns the exit code."""
-    given: Iterable[str] = chain.from_iterable(map(lines_of, asked))
+    """Run the commands in `asked` and return the exit code. `other` warns that the run is not the recorded one."""
+    commands: Iterable[str] = chain.from_iterable(map(lines_of, asked))
     several = "-" in asked and _is_pipe()
     if not several:
-        given = known = [*given]
+        commands = known = [*commands]
         several = len(known) > 1
-    told, trouble, code = answers(debugger, given, echoes=several and not as_json, silent=as_json)
+    results, failure, code = answers(debugger, commands, echoes=several and not as_json, silent=as_json)
     if "-" in asked and sys.stdin.isatty():
-        typed, trouble, code = talk(debugger, help, silent=as_json) if not trouble else ([], trouble, code)
-        told += typed
+        typed, failure, code = talk(debugger, help, silent=as_json) if not failure else ([], failure, code)
+        results += typed
     debugger.judge()
     run = debugger.run
     found = run.violation
     if as_json:
-        broken = (
+        violations = (
             [] if found is None else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.broken_at}]
         )
         print(
             json.dumps(
-                {"source": source, "steps": run.played, "violations": broken, "answers": told}, ensure_ascii=False
+                {"source": source, "steps": run.played, "violations": violations, "answers": results},
+                ensure_ascii=False,
             )
         )
-    if trouble:
-        return complain(trouble, code)
+    if failure:
+        return complain(failure, code)
     if other:
         return complain(other, UNKNOWN)
     return GOOD if found is None else VIOLATION
@@ -96,47 +98,52 @@ Answered = tuple[list[dict[str, object]], str, int]
 
 
 def answers(debugger: Answering, lines: Iterable[str], *, echoes: bool, silent: bool) -> Answered:
-    """Law 1. The answers as data, and what ended them, with its exit code."""
-    told: list[dict[str, object]] = []
+    """Run commands until one fails. Return their JSON results, the error message (or "") and the exit code."""
+    results: list[dict[str, object]] = []
     for line in lines:
         try:
             answer = debugger.answer(line)
         except (UsageError, OSError) as error:
-            said = str(error) if isinstance(error, UsageError) else f"{error.filename}: {error.strerror}"
-            told.append({"line": line, "ok": False, "step": debugger.step, "text": said})
-            code = ENVIRONMENT if isinstance(error, OSError) else UNKNOWN if isinstance(error, NotReached) else USAGE
-            return told, f"{line}: {said}", code
-        told.append({"line": line, "ok": True, **_as_data(answer)})
+            message = str(error) if isinstance(error, UsageError) else f"{error.filename}: {error.strerror}"
+            results.append({"line": line, "ok": False, "step": debugger.step, "text": message})
+            return results, f"{line}: {message}", _exit_code(error)
+        results.append({"line": line, "ok": True, **_as_data(answer)})
         if not silent:
-            told_lines = [as_typed(one) for one in answer.text]
-            if not line.startswith("export"):  # that may be a document
-                told_lines = [_fitted(one) for one in told_lines]
-            print("\n".join([*([f"> {line}"] if echoes else []), *told_lines]), flush=True)
-    return told, "", GOOD
+            output = [as_typed(one) for one in answer.text]
+            if not line.startswith("export"):  # exported data must not be wrapped
+                output = [_fit_to_terminal(one) for one in output]
+            print("\n".join([*([f"> {line}"] if echoes else []), *output]), flush=True)
+    return results, "", GOOD
 
 
-def _fitted(text: str) -> str:
-    """What is too long for a terminal goes on below itself; in a file or a pipe lines stay whole."""
+def _exit_code(error: UsageError | OSError) -> int:
+    if isinstance(error, OSError):
+        return ENVIRONMENT
+    return UNKNOWN if isinstance(error, NotReached) else USAGE
+
+
+def _fit_to_terminal(text: str) -> str:
+    """Wrap text to the terminal width. Leave it unchanged if standard output is not a terminal."""
     return folded(text, shutil.get_terminal_size().columns) if sys.stdout.isatty() else text
 
 
 def talk(debugger: Answering, help: str, *, silent: bool) -> Answered:
-    """With somebody who types lines, until ctrl+d or `quit`."""
-    told: list[dict[str, object]] = []
-    trouble = ""
+    """Read and run commands interactively until EOF or `quit`."""
+    results: list[dict[str, object]] = []
+    failure = ""
     code = GOOD
-    while (line := _typed()) not in ("quit", "exit", "q"):
+    while (line := _prompt()) not in ("quit", "exit", "q"):
         if line in ("help", "?"):
-            print(_fitted(help), "Type quit or press Ctrl+D to exit.", sep="\n")
+            print(_fit_to_terminal(help), "Type quit or press Ctrl+D to exit.", sep="\n")
         elif line:
-            more, trouble, code = answers(debugger, [line], echoes=False, silent=silent)
-            told += more
-            if trouble:
-                complain(trouble, code)
-    return told, "", GOOD
+            more, failure, code = answers(debugger, [line], echoes=False, silent=silent)
+            results += more
+            if failure:
+                complain(failure, code)
+    return results, "", GOOD
 
 
-def _typed() -> str:
+def _prompt() -> str:
     try:
         return input("> ").strip()
     except EOFError:
@@ -151,33 +158,36 @@ def _as_data(answer: Answer) -> dict[str, object]:
 
 
 def lines_of(asked: str) -> Iterable[str]:
-    """One, or those of standard input, unless somebody is about to type them."""
+    """Expand one `--do` value into commands. "-" reads standard input, unless that is a terminal."""
     if asked != "-":
         return [asked]
     if sys.stdin.isatty():
         return []
-    return _lines_as_they_come() if _is_pipe() else _asked_in(read_text("-", SCRIPT_BYTES_MAX))
+    return _stream_commands() if _is_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
 
 
-def _asked_in(text: str) -> list[str]:
+def _parse_commands(text: str) -> list[str]:
     return [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]
 
 
 def _is_pipe() -> bool:
-    """Whether somebody may be writing at the other end."""
+    """Return whether standard input is a pipe or a socket."""
     try:
         mode = os.fstat(sys.stdin.fileno()).st_mode
-    except (OSError, ValueError):  # closed, or no file at all
+    except (OSError, ValueError):  # closed, or not backed by a descriptor
         return False
     return stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)
 
 
-def _lines_as_they_come() -> Iterator[str]:
-    """Raises `UsageError`. What is not written line by line (gzip, UTF-16) is read to its end first."""
+def _stream_commands() -> Iterator[str]:
+    """Yield commands from standard input as they arrive. Raise `UsageError` for invalid or oversized input.
+
+    Input that cannot be decoded line by line (gzip, UTF-16) is read to its end first.
+    """
     stdin = sys.stdin.buffer
     first = stdin.readline(SCRIPT_BYTES_MAX)
     if not is_read_by_line(first):
-        yield from _asked_in(
+        yield from _parse_commands(
             text_of(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX))
         )
         return
@@ -187,6 +197,6 @@ def _lines_as_they_come() -> Iterator[str]:
         if known > SCRIPT_BYTES_MAX:
             raise too_large("standard input", SCRIPT_BYTES_MAX)
         try:
-            yield from _asked_in(text_of(line))
+            yield from _parse_commands(text_of(line))
         except NotText as error:
             raise NotText(number, error.reason) from None

@@ -1,6 +1,6 @@
-"""`faultline debug --live` without a screen: a lab of its own, which stands while lines are answered.
+"""`faultline debug --live` without the full-screen UI: runs commands against a lab that is frozen between them.
 
-Law 1: whatever happens, the lab ends with the command, and nothing of it is left.
+The lab is always shut down and cleaned up when the command exits.
 """
 
 from __future__ import annotations
@@ -26,8 +26,8 @@ T = TypeVar("T")
 
 
 def answer_live(spec: LabSpec, for_us: Micros, asked: Sequence[str], help: str, write: Write, *, as_json: bool) -> int:
-    """Returns the exit code: that of the judges when all was answered."""
-    with _lab(spec, write, for_us) as debugger:
+    """Start a lab, run the commands in `asked` against it, and return the exit code."""
+    with _run_lab_in_thread(spec, write, for_us) as debugger:
         code = answered(debugger, asked, "live", help, as_json=as_json)
         if debugger.run.gaps:
             complain(debugger.run.gaps, GOOD)
@@ -35,20 +35,20 @@ def answer_live(spec: LabSpec, for_us: Micros, asked: Sequence[str], help: str, 
 
 
 @contextmanager
-def _lab(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[_Answering]:
-    """In a thread of its own: the lab is heard also while somebody thinks of the next line."""
+def _run_lab_in_thread(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[_Answering]:
+    """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
     from cluster.session.debugging import debugging
 
     ready: Future[LiveDebugger] = Future()
     loop = asyncio.new_event_loop()
-    over = asyncio.Event()
+    stop = asyncio.Event()
 
     async def live() -> None:
         try:
             async with debugging(spec, write, for_us) as debugger:
                 debugger.formats["svg"] = drawn_svg
                 ready.set_result(debugger)
-                await over.wait()
+                await stop.wait()
         except Exception as error:
             if ready.done():
                 raise
@@ -59,13 +59,13 @@ def _lab(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[_Answering]:
     try:
         yield _Answering(ready.result(), loop)
     finally:
-        loop.call_soon_threadsafe(over.set)
+        loop.call_soon_threadsafe(stop.set)
         thread.join()
         loop.close()
 
 
 class _Answering:
-    """A debugger whose answers are waited for."""
+    """A blocking adapter for a `LiveDebugger` that runs on another thread's event loop."""
 
     def __init__(self, debugger: LiveDebugger, loop: asyncio.AbstractEventLoop) -> None:
         self._debugger = debugger
@@ -83,7 +83,7 @@ class _Answering:
         return self._wait(self._debugger.ask(text))
 
     def judge(self) -> None:
-        """Before it is told whether a law was broken."""
+        """Heal the lab, so that the final checks run before the verdict is reported."""
         self._wait(self._debugger.heal())
 
     def _wait(self, what: Coroutine[Any, Any, T]) -> T:

@@ -1,4 +1,4 @@
-"""`faultline debug` without lines, at a terminal: the run as a picture, with keys."""
+"""Opens the full-screen debugger for `faultline debug`."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 
 
 def has_screen() -> bool:
-    """Whether somebody sits at a terminal on which a picture can be drawn."""
+    """Return whether the user is at a terminal that supports the full-screen UI."""
     from tui.cli.dashboard import UNDRAWABLE
 
     return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in UNDRAWABLE
 
 
 def show(debugger: Reader[Any], source: str, other: str) -> int:
-    """Until the person leaves. `other`: why this is not the run that was recorded.
+    """Show the debugger until the user quits, and return the same exit code as `--do` would.
 
-    The exit code is that of the same run without a screen.
+    `other` is a warning that the run differs from the recorded one, or "".
     """
     from cluster.sim.debugger import Debugger
     from tui.cli.dashboard import need_terminal
@@ -43,28 +43,28 @@ def show(debugger: Reader[Any], source: str, other: str) -> int:
 
 
 def show_live(spec: LabSpec, write: Write, for_us: Micros) -> int:
-    """A cluster of its own, which ends when the person leaves."""
+    """Start a lab and debug it until the user quits. Return the exit code."""
     from tui.cli.dashboard import need_terminal
 
     need_terminal()
     complain(f"starting {spec.nodes} nodes …", GOOD)
-    return asyncio.run(_shown_live(spec, write, for_us))
+    return asyncio.run(_debug_live_lab(spec, write, for_us))
 
 
-async def _shown_live(spec: LabSpec, write: Write, for_us: Micros) -> int:
+async def _debug_live_lab(spec: LabSpec, write: Write, for_us: Micros) -> int:
     from cluster.session.debugging import debugging
     from tui.modes.debugger.live_run import LiveDebugRun
 
     async with debugging(spec, write, for_us) as debugger:
         debugger.formats["svg"] = drawn_svg
         await _run_debugger_screen(LiveDebugRun(debugger), "living")
-        lost = debugger.lost  # before it ends as it should
+        lost = debugger.lost  # read before the normal shutdown closes the connection
     if lost:
         return complain(lost, ENVIRONMENT)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-async def _run_debugger_screen(run: DebuggedRun, debugged: str) -> None:
+async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions, FaultlineApp
@@ -77,6 +77,6 @@ async def _run_debugger_screen(run: DebuggedRun, debugged: str) -> None:
         app.context.controller(DebuggerMode).enter()
 
     session = IdleSession()
-    ui = UiState(screen="time", lab=False).updated(DebuggerState(source=debugged))
+    ui = UiState(screen="time", lab=False).updated(DebuggerState(source=source))
     app = configured_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
     await run_app(app, session)

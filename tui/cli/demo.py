@@ -1,4 +1,4 @@
-"""`faultline demo`: a talk of real incidents that one key plays, on a stage for a whole room."""
+"""`faultline demo`: present a playlist of incidents to an audience."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from tui.state import UiState
 
 MINUTES_EACH = 4
-# In the order of the talk; those that stay when there is no time for all are marked. It begins with what needs no explanation, and
-# ends with fifty processes.
+# In presentation order, from the self-explanatory incident to the one with fifty processes.
+# True marks the incidents that are kept when time is short.
 PLAYLIST = {
     "stale-lock-holder": True,
     "gc-false-positive": True,
@@ -36,8 +36,8 @@ PLAYLIST = {
 }
 
 
-def _chosen_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
-    """Names or numbers of the list, in the order in which they are to come."""
+def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> tuple[str, ...]:
+    """Parse `--only`, a list of incident names or numbers, into slugs in the given order."""
     from scenarios.seed_rows import rows
 
     named = {f"{row.n:02}": row.slug for row in rows()}
@@ -50,7 +50,7 @@ def _chosen_incidents(ctx: click.Context, param: click.Parameter, text: str) -> 
 @click.command("demo")
 @click.option("--list", "listing", is_flag=True, help="Print the playlist and exit.")
 @click.option(
-    "--only", default="", metavar="SLUG,…", callback=_chosen_incidents, help="Present these incidents, in this order."
+    "--only", default="", metavar="SLUG,…", callback=_parse_incidents, help="Present these incidents, in this order."
 )
 @click.option(
     "--minutes",
@@ -78,31 +78,32 @@ def command(
 ) -> int:
     """Present incidents to an audience.
 
-    Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the current incident.
+    Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the
+    current incident.
     """
     from tui.cli.dashboard import need_terminal
     from tui.modes.demo.state import DemoState
     from tui.state import UiState
 
-    stops, each_s = playlist(only, minutes)
-    if at > len(stops):
-        raise UsageError(f"--at {at}: expected 1 to {len(stops)}, the length of the playlist")
+    slugs, each_s = playlist(only, minutes)
+    if at > len(slugs):
+        raise UsageError(f"--at {at}: expected 1 to {len(slugs)}, the length of the playlist")
     if listing:
-        _print_playlist(stops, each_s, runs_dir(runs))
+        _print_playlist(slugs, each_s, runs_dir(runs))
         return GOOD
     if rehearse:
-        return _rehearse(stops, runs_dir(runs))
+        return _rehearse(slugs, runs_dir(runs))
     if recorded:
-        _need_pairs(stops, runs_dir(runs))
-    demo = DemoState(stops, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(stops), recorded=recorded)
+        _require_recorded_pairs(slugs, runs_dir(runs))
+    demo = DemoState(slugs, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(slugs), recorded=recorded)
     need_terminal()
     return asyncio.run(
-        _run_stage(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
+        _run_presentation(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
     )
 
 
 def playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
-    """The incidents, and how many seconds each has."""
+    """Return the incidents to present and the number of seconds for each."""
     if only:
         return tuple(only), (minutes or MINUTES_EACH * len(only)) * 60 // len(only)
     if minutes is None:
@@ -118,70 +119,68 @@ def _card(slug: str) -> Card:
     return load(slug).card
 
 
-def _print_playlist(stops: Iterable[str], each_s: int, runs: Path) -> None:
-    """With what their last runs came to: whoever speaks wants to know whether they were rehearsed on this machine."""
+def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
+    """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.judging import last_good_pair, last_runs
     from tui.modes.demo.panes.impact import recorded
 
-    stops = tuple(stops)
+    slugs = tuple(slugs)
     missing = 0
-    for place, (slug, headline) in enumerate(zip(stops, _headlines(stops), strict=True)):
+    for place, (slug, headline) in enumerate(zip(slugs, _headlines(slugs), strict=True)):
         kept = last_good_pair(runs, slug)
         last = last_runs(runs, slug)
         verdicts = ", ".join(f"{variant_name(side)} {one.verdict}" for side, one in last.items())
-        told = recorded(str(kept[0])) if kept is not None else verdicts or "not run yet"
+        status = recorded(str(kept[0])) if kept is not None else verdicts or "not run yet"
         minutes, seconds = divmod(place * each_s, 60)
-        print(f"{minutes:3}:{seconds:02}  {slug:<22} {told}\n        {headline}")
+        print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
         missing += kept is None
     if missing:
-        print(f"Incidents not recorded: {missing} of {len(stops)}. Use --rehearse to record them before the demo.")
+        print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
 
 
-def _rehearse(stops: Iterable[str], runs: Path) -> int:
-    """As the stage runs them. One that cannot be shown is an exit code other than 0."""
+def _rehearse(slugs: Iterable[str], runs: Path) -> int:
+    """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
     from tui.cli.rehearsal import Rehearsal, line_of
 
-    async def all_of_them() -> list[str]:
+    async def rehearse_all() -> list[str]:
         rehearsal = Rehearsal(runs)
         failing = []
         try:
-            for slug in stops:
+            for slug in slugs:
                 progress(f"{slug} …")
                 found = await rehearsal.of(slug)
                 print(line_of(found, runs), flush=True)
-                failing += [] if found.good else [slug]
+                if not found.good:
+                    failing.append(slug)
         finally:
             await rehearsal.close()
         return failing
 
-    stops = tuple(stops)
-    failing = asyncio.run(all_of_them())
-    if failing and len(failing) < len(stops):
-        print(
-            as_typed(
-                f"to skip the failed incidents: faultline demo --only {','.join(slug for slug in stops if slug not in failing)}"
-            )
-        )
+    slugs = tuple(slugs)
+    failing = asyncio.run(rehearse_all())
+    if failing and len(failing) < len(slugs):
+        ready = ",".join(slug for slug in slugs if slug not in failing)
+        print(as_typed(f"to skip the failed incidents: faultline demo --only {ready}"))
     return VIOLATION if failing else GOOD
 
 
-def _headlines(stops: Iterable[str]) -> tuple[str, ...]:
-    """Of an incident that cannot be played this raises, before the room looks."""
-    cards = [_card(slug) for slug in stops]
+def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
+    """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
+    cards = [_card(slug) for slug in slugs]
     return tuple(card.demo.headline if card.demo is not None else card.seed.task for card in cards)
 
 
-def _need_pairs(stops: Iterable[str], runs: Path) -> None:
+def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
     from scenarios.verdict.judging import last_good_pair
 
-    if missing := [slug for slug in stops if last_good_pair(runs, slug) is None]:
+    if missing := [slug for slug in slugs if last_good_pair(runs, slug) is None]:
         raise UsageError(
             f"no recorded pair of {', '.join(missing)}: run faultline demo --rehearse --only {','.join(missing)}"
         )
 
 
-async def _run_stage(ui: UiState, runs: Path, theme: str) -> int:
+async def _run_presentation(ui: UiState, runs: Path, theme: str) -> int:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions

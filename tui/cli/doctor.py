@@ -1,7 +1,4 @@
-"""`faultline doctor`: what this machine offers, and what is missing, with the remedy beside it.
-
-Law 1: every line was looked at just now; nothing is assumed.
-"""
+"""`faultline doctor`: probe this machine for requirements and suggest a fix for each one that is missing."""
 
 from __future__ import annotations
 
@@ -38,7 +35,12 @@ SLEEP_LATE_MS = 5.0
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """`state`: "ok", "note" (works, but…) or "missing" (faultline cannot run). `remedy` is empty when there is none to give."""
+    """The result of one check.
+
+    Attributes:
+        state: "ok", "note" (works with a limitation) or "missing" (faultline cannot run).
+        remedy: The suggested fix, or "".
+    """
 
     what: str
     state: str
@@ -53,7 +55,7 @@ def _python() -> Finding:
 
 
 def _installed() -> Finding:
-    """Where this faultline is, and how it came there: the commands below are for that way."""
+    """Report where and how faultline is installed. The suggested fixes depend on the installation method."""
     found = extras.way()
     if found == extras.CHECKOUT:
         return Finding("faultline", "ok", f"{__version__}, checkout at {extras.ROOT}")
@@ -89,7 +91,7 @@ def _event_loop() -> Finding:
 
 
 def _compiled() -> Finding:
-    """The hot path as machine code (`faultline compile`)."""
+    """Report whether the modules built by `faultline compile` are in use."""
     match native.STATE:
         case native.USED:
             return Finding("hot path", "ok", f"{len(native.MODULES)} modules compiled")
@@ -110,7 +112,7 @@ def _loopback() -> Finding:
 
 
 def _files() -> Finding:
-    """Labs and incidents raise the first number themselves, up to the second."""
+    """Check the hard limit on open files. Labs and incidents raise the soft limit themselves."""
     soft, hard = (
         "unlimited" if most == resource.RLIM_INFINITY else most for most in resource.getrlimit(resource.RLIMIT_NOFILE)
     )
@@ -128,7 +130,7 @@ def _processes() -> Finding:
 
 
 def _disk() -> Finding:
-    """The median of a small write made durable, where run directories live."""
+    """Measure the median latency of a small synced write on the file system that holds run directories."""
     try:
         with tempfile.NamedTemporaryFile(dir=_run_base()) as file:
             file.write(bytes(1 << 16))
@@ -145,7 +147,7 @@ def _disk() -> Finding:
 
 
 def _run_base() -> Path:
-    """Where a lab would put its run directory."""
+    """Return the parent directory of the labs' run directories."""
     from cluster.processes.rundir import base_dir
 
     return base_dir()
@@ -163,7 +165,7 @@ def _timed(act: Callable[[], None]) -> float:
 
 
 def _clock() -> Finding:
-    """How late this machine wakes a sleeper: an election timeout must be far above it."""
+    """Measure the timer wake-up delay, which must be far below the election timeout."""
     p99_ms = late_ms()
     resolution_ns = time.get_clock_info("monotonic").resolution * 1e9
     detail = f"monotonic, resolution {resolution_ns:.0f} ns; p99 wake-up delay {p99_ms:.2f} ms"
@@ -204,7 +206,7 @@ def _multiplexer() -> Finding:
 
 
 def _redis() -> Finding:
-    """The server that incidents with a Redis start for themselves."""
+    """Check for the Redis client and for a server binary that incidents can start."""
     from cluster.backends.redis.embedded import find
 
     try:
@@ -224,23 +226,23 @@ def _mqtt() -> Finding:
 
 
 def _etcd() -> Finding:
-    """Only for those who want etcd itself; incidents bring their own Raft group."""
+    """Check for etcd. It is optional, because incidents use a built-in Raft cluster by default."""
     found = _packages("etcd", ("aetcd",), "needed only for --backend kv=etcd")
     program = shutil.which("etcd")
     return msgspec.structs.replace(found, detail=f"{found.detail}, {f'server {program}' if program else 'no server'}")
 
 
 def _packages(what: str, names: tuple[str, ...], role: str) -> Finding:
-    """Of the extra 'incidents'."""
+    """Check that the given packages of the 'incidents' extra are installed."""
     missing = [name for name in names if importlib.util.find_spec(name) is None]
     if missing:
-        detail = f"{' and '.join(missing)} not installed{_why_left_out(missing)}"
+        detail = f"{' and '.join(missing)} not installed{_missing_wheel_note(missing)}"
         return Finding(what, "note", detail, f"{role}: {extras.remedy('incidents', *missing)}")
     return Finding(what, "ok", ", ".join(f"{name} {importlib.metadata.version(name)}" for name in names))
 
 
-def _why_left_out(names: list[str]) -> str:
-    """In a checkout: the first start left out what had no wheel (`requirements/bootstrap.py`)."""
+def _missing_wheel_note(names: list[str]) -> str:
+    """Return a note if `requirements/bootstrap.py` skipped one of the packages for lack of a wheel, or ""."""
     try:
         left_out = (Path(sys.prefix) / "faultline-left-out.txt").read_text(encoding="utf-8").split()
     except OSError:

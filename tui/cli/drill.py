@@ -1,4 +1,4 @@
-"""`faultline drill SLUG`: practise on real trouble, and be told how it went."""
+"""`faultline drill SLUG`: run an on-call drill and print its score."""
 
 from __future__ import annotations
 
@@ -36,14 +36,15 @@ Seat = Literal["trainee", "instructor", "observer"]
 _STDIN_DESCRIPTOR = 0
 
 _LEVELS = "Difficulty. Level 1 allows more time and lists fewer root causes."
-_SEATS = """\
-Join a drill that is running in another terminal. With `--join instructor SLUG`, wait for a trainee, who will not see the incident's name. \
-Without a role, join a waiting instructor, or resume a drill within ten minutes of a disconnect.\
-"""
+_SEATS = (
+    "Join a drill that is running in another terminal. With `--join instructor SLUG`, wait for a trainee, who will not "
+    "see the incident's name. Without a role, join a waiting instructor, or resume a drill within ten minutes of a "
+    "disconnect."
+)
 
 EPILOG = """\
-A service processes a batch of work every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy and set the baseline.
-The incident then affects every batch until you mitigate it.
+A service processes a batch of work every 20 s (30 s at level 1, 15 s at level 3). The first batches are healthy and
+set the baseline. The incident then affects every batch until you mitigate it.
 
 In a terminal you respond from the on-call console (or a text prompt, with --lines). A script responds automatically:
 
@@ -94,8 +95,8 @@ def command(
 ) -> int:
     """Practice on-call response to an incident and get a score.
 
-    You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it is one that is due
-    for practice or that you have not tried yet.
+    You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it
+    is one that is due for practice or that you have not tried yet.
     """
     from scenarios.drill.history import TakenUp
     from scenarios.drill.kinds import planned
@@ -103,7 +104,7 @@ def command(
     from tui.modes.drill.run import DrillOptions
 
     blind = not slug
-    taken_up = None
+    resumed = None
     by_hand = not script and not as_json and sys.stdin.isatty()
     if seat is not None:
         from tui.cli.drill_seat import accept, invite, sit_down
@@ -119,7 +120,7 @@ def command(
         chosen = accept(seed, by_hand=by_hand)
         if isinstance(chosen, TakenUp):
             before = chosen.log.plan
-            taken_up = chosen
+            resumed = chosen
             slug = before.slug
             scale = chosen.rest.scale
             blind = chosen.blind
@@ -134,23 +135,23 @@ def command(
     seed = drawn_seed(seed)
     card = chosen_card(slug, family, asked_seed, seed, anything=anything, lab=lab)
     kept = runs_dir(runs)
-    plan = taken_up.log.plan if taken_up is not None else planned(card, seed, level, batches or 0)
-    deeds = _deeds(script, card, plan) if script else ()
+    plan = resumed.log.plan if resumed is not None else planned(card, seed, level, batches or 0)
+    actions = _read_actions(script, card, plan) if script else ()
     urls: dict[str, tuple[str, ...]] = {}
     if slug:
         urls, scale = read_backends(backends, card, map(card.toggles, ("broken", "canonical")), scale)
     elif backends:
         raise UsageError("--backend requires an incident: give its SLUG")
-    scale = scale or (1.0 if lab else float(scale_here(card.scenario.core_share)))  # a cluster keeps its own time
-    asked = DrillOptions(
-        card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, taken_up
+    scale = scale or (1.0 if lab else float(scale_here(card.scenario.core_share)))  # lab drills are not scaled
+    options = DrillOptions(
+        card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, resumed
     )
     if by_hand and not lines and _has_screen():
-        return _drill_on_screen(asked)
-    return _drill_in_lines(asked, plan, deeds, by_hand=by_hand, as_json=as_json)
+        return _drill_on_screen(options)
+    return _drill_in_lines(options, plan, actions, by_hand=by_hand, as_json=as_json)
 
 
-def _deeds(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
+def _read_actions(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
     from cluster.commands.script import SCRIPT_LINES_MAX
     from scenarios.drill.deeds import read_deeds
 
@@ -162,41 +163,48 @@ def _deeds(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
             raise UsageError(
                 f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
             )
-    deeds = read_deeds(text, name, card, plan.choices)
-    if not deeds:
+    actions = read_deeds(text, name, card, plan.choices)
+    if not actions:
         progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
-    return deeds
+    return actions
 
 
-def _drill_in_lines(asked: DrillOptions, plan: Plan, deeds: tuple[Deed, ...], *, by_hand: bool, as_json: bool) -> int:
+def _drill_in_lines(
+    options: DrillOptions, plan: Plan, actions: tuple[Deed, ...], *, by_hand: bool, as_json: bool
+) -> int:
     from scenarios.drill.history import score_and_save
     from scenarios.drill.kinds import new_shift
     from scenarios.drill.unfinished import kept_meanwhile
     from tui.cli.drill_report import document_of_drill, told
 
-    card = asked.card
-    before = asked.taken_up
+    card = options.card
+    before = options.taken_up
     began_s = time.monotonic()
-    progress(
-        f"{'drill' if asked.blind else card.slug}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches"
-    )
+    title = "drill" if options.blind else card.slug
+    progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
     shift = new_shift(
-        card, plan, deeds, asked.runs, asked.scale, asked.backends, lambda text: _tell(time.monotonic() - began_s, text)
+        card,
+        plan,
+        actions,
+        options.runs,
+        options.scale,
+        options.backends,
+        lambda text: _print_event(time.monotonic() - began_s, text),
     )
     shift.pace = partial(scale_needed_here, card.scenario.core_share)
     shift.by_hand = by_hand
     if before is not None:
         shift.go_on(before)
         began_s -= before.log.lasted_s
-    with kept_meanwhile(asked.kept, shift, card, blind=asked.blind, before=before):
-        log = asyncio.run(_play_shift(shift, card, plan, by_hand=by_hand))
-    drill = score_and_save(log, card, asked.kept, blind=asked.blind)
+    with kept_meanwhile(options.kept, shift, card, blind=options.blind, before=before):
+        log = asyncio.run(_run_in_text_mode(shift, card, plan, by_hand=by_hand))
+    drill = score_and_save(log, card, options.kept, blind=options.blind)
     put(document_of_drill(drill), lambda: told(card, drill), as_json=as_json)
-    return _exit(drill)
+    return _exit_code(drill)
 
 
 def _terminal_is_gone() -> bool:
-    """There was one: an ssh connection has broken, or its window was closed."""
+    """Return whether the terminal of an interactive drill was lost, as when ssh disconnects or the window closes."""
     return not sys.stdin.isatty()
 
 
@@ -206,30 +214,32 @@ def _has_screen() -> bool:
     return sys.stdout.isatty() and os.environ.get("TERM") not in UNDRAWABLE
 
 
-def _exit(drill: Saved) -> int:
-    return UNKNOWN if drill.score.unscored else GOOD if drill.well else VIOLATION
+def _exit_code(drill: Saved) -> int:
+    if drill.score.unscored:
+        return UNKNOWN
+    return GOOD if drill.well else VIOLATION
 
 
-def _drill_on_screen(asked: DrillOptions) -> int:
-    """On a screen of its own. What it came to stays in the terminal."""
+def _drill_on_screen(options: DrillOptions) -> int:
+    """Run the drill in the full-screen console, then print the report and return the exit code."""
     from tui.cli.dashboard import need_terminal
     from tui.cli.drill_report import told
     from tui.modes.drill.run import DrillRun
     from tui.state import UiState
 
     need_terminal()
-    drill = DrillRun(asked)
-    if asyncio.run(_run_desk(drill, UiState(screen="desk", lab=False))):
+    drill = DrillRun(options)
+    if asyncio.run(_run_console(drill, UiState(screen="desk", lab=False))):
         return INTERRUPTED
     if drill.last is None:
         progress("drill not scored: you quit before it finished")
         return UNKNOWN
-    print(told(asked.card, drill.last))
-    return _exit(drill.last)
+    print(told(options.card, drill.last))
+    return _exit_code(drill.last)
 
 
-async def _run_desk(drill: DrillRun, ui: UiState) -> bool:
-    """Whether it was ended by a signal, or with its terminal: then it rests."""
+async def _run_console(drill: DrillRun, ui: UiState) -> bool:
+    """Run the on-call console. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from scenarios.drill.history import resting
@@ -252,38 +262,38 @@ async def _run_desk(drill: DrillRun, ui: UiState) -> bool:
         await drill.close(rests=lost)
 
 
-async def _play_shift(shift: Shift, card: Card, plan: Plan, *, by_hand: bool) -> Log:
-    """`by_hand`: somebody sits there, and looks and acts line by line."""
+async def _run_in_text_mode(shift: Shift, card: Card, plan: Plan, *, by_hand: bool) -> Log:
+    """Run the drill in text mode and return its log. With `by_hand`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.looking import HELP
     from scenarios.drill.seats import seats_at
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
-    def heard() -> None:
+    def on_input() -> None:
         line = sys.stdin.readline(DRILL_LINE_CHARS_MAX)
         word = line.strip().lower()
         if not line or word in ("quit", "exit", "q"):
             watcher.stop()
-            # As ctrl+c does, which ends all that runs; with a terminal that is gone the drill rests.
+            # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
             os.kill(os.getpid(), signal.SIGTERM if _terminal_is_gone() else signal.SIGINT)
             return
         try:
             answer = _execute_command(line, shift, card, plan)
         except FaultlineError as error:
             answer = [f"  {error}"]
-        for said in answer:
-            print(wrap_labelled(said), flush=True)
+        for text in answer:
+            print(wrap_labelled(text), flush=True)
 
-    watcher = InputWatcher(_STDIN_DESCRIPTOR, heard)
+    watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if by_hand:
         shift.by_hand = True
         print(wrap_labelled(f"Service objective: {card.seed.task}."))
         print("You are on call. Study the baseline until you are paged.")
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
-        if shift.batches:  # it goes on, and what was told before stands in a terminal that is lost
+        if shift.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
             for alert in shift.alerts[-1:]:
-                _tell(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
+                _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
             print(f"  {shift.where}", flush=True)
         watcher.start()
     try:
@@ -306,14 +316,14 @@ def _execute_command(line: str, shift: Shift, card: Card, plan: Plan) -> list[st
     output = answer_to_look(line, card, plan, shift.toggles, shift.seen[-1] if shift.seen else None, shift.changes)
     if output is not None:
         return [f"  {shift.where}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
-    deed = read_deed(line, card, plan.choices)
-    result = shift.do(deed)
-    if deed.verb == "over" and not any(done.deed.verb == "note" for done in shift.deeds):
+    action = read_deed(line, card, plan.choices)
+    result = shift.do(action)
+    if action.verb == "over" and not any(done.deed.verb == "note" for done in shift.deeds):
         return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
-    return [f"  {result}"] if deed.verb == "status" else []
+    return [f"  {result}"] if action.verb == "status" else []
 
 
-def _tell(at_s: float, text: str) -> None:
+def _print_event(at_s: float, text: str) -> None:
     from tui.cli.wrapping import wrap_labelled
 
     click.echo(wrap_labelled(f"{at_s:6.1f} s  {text}"), err=True)

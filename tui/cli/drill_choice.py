@@ -1,6 +1,6 @@
-"""Which incident a drill is about, from what was asked for on the command line.
+"""Selects the incident for a drill from the command-line options.
 
-Law 1: who names a seed has the same drill as everybody else with it, whatever each of them has practised.
+An explicit seed selects the same drill for every user, regardless of practice history.
 """
 
 from __future__ import annotations
@@ -18,7 +18,10 @@ DEFAULT_LEVEL = 2
 
 
 def chosen_card(slug: str, family: str, seed: int | None, drawn: int, *, anything: bool, lab: bool) -> Card:
-    """`seed`: as it was asked for; `drawn`: that, or one that was drawn. Raises `UsageError` for two choices at once."""
+    """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
+
+    `seed` is the `--seed` option. `drawn` is the effective seed, which is random if `seed` is None.
+    """
     from scenarios.catalog import cards
     from scenarios.drill.choosing import drawn_incident, of_family
     from scenarios.drill.history import kept
@@ -29,6 +32,6 @@ def chosen_card(slug: str, family: str, seed: int | None, drawn: int, *, anythin
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if slug or lab:
         return card_of(LAB if lab else slug, drawn)
-    among = of_family(cards(), family) if family else cards()
-    had = [] if anything or seed is not None else kept(drills_home())[0]
-    return drawn_incident(among, drawn, had, time.time())
+    candidates = of_family(cards(), family) if family else cards()
+    history = [] if anything or seed is not None else kept(drills_home())[0]
+    return drawn_incident(candidates, drawn, history, time.time())

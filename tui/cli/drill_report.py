@@ -1,4 +1,4 @@
-"""What a drill came to: as text in a terminal, and as a JSON document."""
+"""Formats the result of a drill as text and as JSON."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tui.widgets.drawing.spans import listed
 
 
 def told(card: Card, drill: Saved) -> str:
-    """What was true, how it went, and the lesson."""
+    """Format the debrief: score, impact, diagnosis, changes, response times and lesson."""
     log = drill.log
     score = drill.score
     times = score.times
@@ -30,7 +30,7 @@ def told(card: Card, drill: Saved) -> str:
     lines = [
         f"{name}: {score.total} of 100" if not score.unscored else f"{name}: not scored: {score.unscored}",
         f"  points     {points(score)}",
-        f"  batches    {' '.join(_sign(batch.strained, batch.clean) for batch in log.batches)}",
+        f"  batches    {' '.join(_batch_glyph(batch.strained, batch.clean) for batch in log.batches)}",
         f"  impact     {harm_in_words(log, score, card.drill)}",
         f"  evidence   {evidence(log)}",
         f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.right else ''}",
@@ -39,7 +39,7 @@ def told(card: Card, drill: Saved) -> str:
         reason = why_not(card, score.diagnosis_id)
         lines += [f"  ruled out  {reason}"] if reason else []
         lines.append(f"  cause      {log.plan.right}")
-    lines += _changes_and_cure(log)
+    lines += _change_and_fix_lines(log)
     lines.append(
         f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}"
     )
@@ -55,7 +55,7 @@ def told(card: Card, drill: Saved) -> str:
     )
 
 
-def _changes_and_cure(log: Log) -> Iterator[str]:
+def _change_and_fix_lines(log: Log) -> Iterator[str]:
     measured = _measured(log.plan.slug)
     for one, impact, why in _changes(log, measured):
         alone = f" ({impact.text}{f': {why}' if why else ''})" if impact else ""
@@ -65,7 +65,7 @@ def _changes_and_cure(log: Log) -> Iterator[str]:
 
 
 def document_of_drill(drill: Saved) -> dict[str, Any]:
-    """As it is saved; and what each of one's changes came to, with the least that cures it: empty where nobody has measured that."""
+    """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
     measured = _measured(drill.log.plan.slug)
     changed = [
         {**one._asdict(), "does": impact.json_value if impact else "", "why": why}
@@ -75,7 +75,7 @@ def document_of_drill(drill: Saved) -> dict[str, Any]:
 
 
 def _measured(slug: str) -> Effects | None:
-    """The plain cluster has no settings that cure it."""
+    """Return the measured effects of an incident's mitigations, if any. Lab drills have none."""
     return known(effects_home(), slug, _warn_once) if slug != LAB else None
 
 
@@ -85,15 +85,17 @@ def _warn_once(text: str) -> None:
 
 
 def _changes(log: Log, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
-    """With what a setting does that was changed alone, and what of that the number of violations does not tell."""
-    does = (
+    """Pair each change with the impact measured for it in isolation and an explanation, where those are known."""
+    impacts = (
         {one.settings: (measured.of(one), measured.why(one)) for one in measured.alone} if measured is not None else {}
     )
-    return [(one, *does.get(one.settings, (None, ""))) for one in effects(log)]
+    return [(one, *impacts.get(one.settings, (None, ""))) for one in effects(log)]
 
 
-def _sign(strained: bool, clean: bool) -> str:
-    return "?" if strained else "✓" if clean else "✖"
+def _batch_glyph(strained: bool, clean: bool) -> str:
+    if strained:
+        return "?"
+    return "✓" if clean else "✖"
 
 
 def _after(seconds: float | None) -> str:

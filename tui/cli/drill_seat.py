@@ -1,5 +1,4 @@
-"""`faultline drill --join`: another seat at a drill that goes on in another terminal, line by line; and how an instructor chooses
-the incident of a trainee who is not to know it."""
+"""`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill."""
 
 from __future__ import annotations
 
@@ -30,19 +29,25 @@ LOOK_EVERY_S = 0.3
 
 
 def sit_down(role: Role, seed: int | None) -> int:
-    """Until the drill is over, or the line `leave`. `seed`: of which drill; None: the newest. Raises `UsageError` when there is none."""
+    """Join the drill with `seed`, or the newest one, until it ends or the user types `leave`.
+
+    Raise `UsageError` if no such drill is running.
+    """
     drills = open_drills()
     if not drills:
         raise UsageError("no drill is running; start one with `faultline drill`")
-    meant = [drill for drill in drills if seed in (None, drill.seed)]
-    if not meant:
-        raise UsageError(f"no running drill has seed {seed} (running: {_told(drills)})")
-    if len(meant) > 1:
-        progress(f"{len(meant)} drills are running; joining the newest. Use --seed to choose another: {_told(meant)}")
-    return asyncio.run(_follow_drill(meant[-1], role))
+    matching = [drill for drill in drills if seed in (None, drill.seed)]
+    if not matching:
+        raise UsageError(f"no running drill has seed {seed} (running: {_describe_drills(drills)})")
+    if len(matching) > 1:
+        progress(
+            f"{len(matching)} drills are running; joining the newest. "
+            f"Use --seed to choose another: {_describe_drills(matching)}"
+        )
+    return asyncio.run(_follow_drill(matching[-1], role))
 
 
-def _told(drills: Iterable[OpenDrill]) -> str:
+def _describe_drills(drills: Iterable[OpenDrill]) -> str:
     return ", ".join(f"seed {drill.seed}{_terminal_of(drill.pid)}" for drill in drills)
 
 
@@ -52,7 +57,7 @@ def _terminal_of(pid: int) -> str:
 
 
 def invite(slug: str, first_seed: int, level: int, batches: int) -> int:
-    """Wait for whoever is to be on call, and sit down as the instructor. Nothing there names the incident: its seed draws it."""
+    """Wait for a trainee, then join as the instructor. The invitation hides the incident: it holds only a seed."""
     load(slug)
     seed = seed_for(slug, cards(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
@@ -72,13 +77,13 @@ def invite(slug: str, first_seed: int, level: int, batches: int) -> int:
 
 
 def accept(seed: int | None, *, by_hand: bool) -> Invitation | TakenUp:
-    """The drill that an instructor has chosen, for whoever is on call; else one whose terminal was lost. Raises `UsageError`."""
+    """Return a waiting instructor's invitation, or else a disconnected drill to resume. Raise `UsageError`."""
     if waiting := [one for one in invitations() if seed in (None, one.seed)]:
         return waiting[-1]
     if by_hand and (before := take_up(drills_home(), seed)) is not None:
         return before
     if drills := open_drills():
-        raise UsageError(f"a trainee is already on call ({_told(drills)}); use --join observer to watch")
+        raise UsageError(f"a trainee is already on call ({_describe_drills(drills)}); use --join observer to watch")
     if by_hand and (lost := missed(drills_home(), seed)) is not None:
         when = time.strftime("%H:%M", time.localtime(lost.at_s))
         raise UsageError(
@@ -89,15 +94,15 @@ def accept(seed: int | None, *, by_hand: bool) -> Invitation | TakenUp:
 
 
 async def _follow_drill(drill: OpenDrill, role: Role) -> int:
-    """To its end, also where it is lost and somebody goes on with it."""
+    """Follow a drill to its end, rejoining if the trainee disconnects and resumes."""
     at: OpenDrill | None = drill
     while at is not None:
-        at = await _gone_on(at) if await _sit_at(at, role) else None
+        at = await _wait_for_resume(at) if await _attend(at, role) else None
     return GOOD
 
 
-async def _gone_on(lost: OpenDrill) -> OpenDrill | None:
-    """The same drill in another terminal, once it goes on there; None if it was over, or nobody comes."""
+async def _wait_for_resume(lost: OpenDrill) -> OpenDrill | None:
+    """Wait for a drill to be resumed in another process and return it. Return None if it ended or expired."""
     told = False
     while (state := state_of(drills_home(), lost.seed)) != "over":
         if found := [drill for drill in open_drills() if drill.seed == lost.seed and drill.pid != lost.pid]:
@@ -116,8 +121,8 @@ async def _gone_on(lost: OpenDrill) -> OpenDrill | None:
     return None
 
 
-async def _sit_at(drill: OpenDrill, role: Role) -> bool:
-    """Until it ends; returns whether it did, and this seat was not left."""
+async def _attend(drill: OpenDrill, role: Role) -> bool:
+    """Print a drill's events and forward input to it. Return True if the drill closed, False if the user left."""
     try:
         visited = await visit(drill, role)
     except OSError:
@@ -132,7 +137,7 @@ async def _sit_at(drill: OpenDrill, role: Role) -> bool:
 
 
 def _forward_input(visited: Visit, source: int) -> InputLines:
-    """Start sending input lines to the drill. EOF leaves the drill only on a terminal: with redirected input the client keeps watching."""
+    """Start sending input lines to the drill. EOF leaves the drill only if the input is a terminal."""
 
     def on_line(line: str) -> None:
         text = seen(line).strip()

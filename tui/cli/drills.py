@@ -1,4 +1,4 @@
-"""`faultline drills`: the drills that somebody has had, what is due again, and one beside another."""
+"""`faultline drills`: list, rescore and compare saved drills, and show which incidents are due for practice."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_json: bool) -> int:
     """List past drills and their scores, or compare saved drills.
 
-    Without FILE, list your own drills and when each incident is next due for practice. Each FILE is the output of `drill --json`, or a
-    directory of such files.
+    Without FILE, list your own drills and when each incident is next due for practice. Each FILE is the output of
+    `drill --json`, or a directory of such files.
     """
     from scenarios.drill.debrief import postmortem
     from scenarios.drill.kinds import card_of
@@ -46,25 +46,25 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
         raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
-    found = _read(files)
+    found = _read_drills(files)
     if wanted:
         if not found:
             raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
         newest = max(found.values(), key=lambda drill: drill.at_s)
         print(postmortem(newest, card_of(newest.log.plan.slug, newest.log.plan.seed)), end="")
     elif again:
-        _score_again(found, as_json=as_json)
+        _rescore(found, as_json=as_json)
     elif files:
-        put({"drills": [*found.values()]}, lambda: _beside(found), as_json=as_json)
+        put({"drills": [*found.values()]}, lambda: _comparison_tables(found), as_json=as_json)
     elif due:
-        _tell_due([*found.values()], as_json=as_json)
+        _print_due([*found.values()], as_json=as_json)
     else:
-        _list([*found.values()], as_json=as_json)
+        _print_history([*found.values()], as_json=as_json)
     return GOOD
 
 
-def _read(files: Sequence[str]) -> dict[str, Saved]:
-    """By a name for each; one's own, where no files are named."""
+def _read_drills(files: Sequence[str]) -> dict[str, Saved]:
+    """Load the drills in `files`, or the user's own if there are none, keyed by a unique name."""
     from scenarios.drill.history import kept, read
 
     if not files:
@@ -81,7 +81,7 @@ def _read(files: Sequence[str]) -> dict[str, Saved]:
     return {path.stem if stems[path.stem] == 1 else str(path): read(path) for path in paths}
 
 
-def _score_again(drills: dict[str, Saved], *, as_json: bool) -> None:
+def _rescore(drills: dict[str, Saved], *, as_json: bool) -> None:
     from msgspec.structs import replace
 
     from scenarios.drill.kinds import card_of
@@ -97,41 +97,45 @@ def _score_again(drills: dict[str, Saved], *, as_json: bool) -> None:
     )
 
 
-# ---- one's own
+# ---- the user's own drills ------------------------------------------------------------------------------------------
 
 
-def _list(drills: Sequence[Saved], *, as_json: bool) -> None:
+def _print_history(drills: Sequence[Saved], *, as_json: bool) -> None:
     from scenarios.drill.history import all_due_s
 
     when = {slug: _day(at_s) for slug, at_s in all_due_s(drills).items()}
     put(
         {"drills": drills, "due": when},
-        lambda: "\n".join([_table_of_drills(drills, when), *_resting()]),
+        lambda: "\n".join([_table_of_drills(drills, when), *_resumable_notices()]),
         as_json=as_json,
     )
 
 
-def _resting() -> Iterable[str]:
-    """Which incident it is about is not told: whoever goes on with it may not know."""
+def _resumable_notices() -> Iterable[str]:
+    """Yield a notice for each resumable drill. The incident is not named, because the drill may be blind."""
     from scenarios.drill.history import resting
 
     for _, drill in resting(drills_home()):
         until = time.strftime("%H:%M", time.localtime(drill.rests_until_s))
-        yield f"The drill with seed {drill.log.plan.seed} was disconnected. Resume it before {until} with `faultline drill --join`."
+        yield (
+            f"The drill with seed {drill.log.plan.seed} was disconnected. "
+            f"Resume it before {until} with `faultline drill --join`."
+        )
 
 
-def _tell_due(drills: Sequence[Saved], *, as_json: bool) -> None:
+def _print_due(drills: Sequence[Saved], *, as_json: bool) -> None:
     from scenarios.catalog import cards
     from scenarios.drill.history import all_due_s, due_now
 
     now_s = time.time()
     when = all_due_s(drills)
     found = due_now(cards(), drills, now_s)
-    document = {"drills": found, "due": {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in found}}
-    put(document, lambda: _table_of_drills(found, document["due"]) if found else _next(when), as_json=as_json)  # type: ignore[arg-type]
+    due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in found}
+    document = {"drills": found, "due": due}
+    put(document, lambda: _table_of_drills(found, due) if found else _nothing_due_text(when), as_json=as_json)
 
 
-def _next(when: dict[str, float]) -> str:
+def _nothing_due_text(when: dict[str, float]) -> str:
     if not when:
         return "Nothing is due. Start your first drill with `faultline drill`."
     slug = min(when, key=lambda slug: when[slug])
@@ -142,13 +146,13 @@ def _table_of_drills(drills: Sequence[Saved], due: dict[str, str]) -> str:
     if not drills:
         return "No saved drills. Start one with `faultline drill`."
     lines = _rows(drills, due, "%Y-%m-%d %H:%M")
-    if max(map(len, lines)) > columns():  # the hour is needed least
+    if max(map(len, lines)) > columns():  # too wide: drop the time of day
         lines = _rows(drills, due, "%Y-%m-%d")
-    return "\n".join([*lines, *_footnote(drills), *_how_broken_off(drills)])
+    return "\n".join([*lines, *_footnote(drills), *_interruption_note(drills)])
 
 
 def _rows(drills: Sequence[Saved], due: dict[str, str], when: str) -> list[str]:
-    """With their heads; no column is wider than what stands in it."""
+    """Format the drills as a table with a header row. `when` is the `strftime` format of the date column."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
     for drill in drills:
         at = time.strftime(when, time.localtime(drill.at_s))
@@ -187,7 +191,7 @@ def _footnote(drills: Iterable[Saved]) -> list[str]:
     )
 
 
-def _how_broken_off(drills: Iterable[Saved]) -> list[str]:
+def _interruption_note(drills: Iterable[Saved]) -> list[str]:
     if all(drill.ended for drill in drills):
         return []
     return ["interrupted: the terminal or host was lost; `faultline drills --score` shows the partial score"]
@@ -203,19 +207,19 @@ def _recovered(drill: Saved) -> str:
     )
 
 
-# ---- those of several people
+# ---- comparison -----------------------------------------------------------------------------------------------------
 
 
-def _beside(drills: dict[str, Saved]) -> str:
-    """A row for each; only those of the same drill are laid beside each other."""
+def _comparison_tables(drills: dict[str, Saved]) -> str:
+    """Format one comparison table for each combination of incident, seed and level."""
     groups: dict[tuple[str, int, int], dict[str, Saved]] = {}
     for name, drill in drills.items():
         plan = drill.log.plan
         groups.setdefault((plan.slug, plan.seed, plan.level), {})[name] = drill
-    return "\n\n".join("\n".join(_group(of, group)) for of, group in groups.items())
+    return "\n\n".join("\n".join(_comparison_rows(of, group)) for of, group in groups.items())
 
 
-def _group(of: tuple[str, int, int], drills: dict[str, Saved]) -> Iterable[str]:
+def _comparison_rows(of: tuple[str, int, int], drills: dict[str, Saved]) -> Iterable[str]:
     from scenarios.drill.scoring import PART_NAMES, WORTH
 
     names = 2 + max(map(len, drills))

@@ -1,4 +1,4 @@
-"""Exit codes, and the one line that goes with a bad one."""
+"""Exit codes and one-line error reporting."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _LINE_CHARS_MAX = 1_000
 
 
 def complain(text: str, code: int) -> int:
-    """`faultline: text` on standard error; returns the code."""
+    """Print `faultline: text` to standard error and return `code`."""
     from cluster.text.plaintext import seen
     from tui.cli.typed_commands import as_typed
 
@@ -33,7 +33,7 @@ def complain(text: str, code: int) -> int:
 
 
 def _shortened(line: str) -> str:
-    """Drop the middle of a line that quotes a huge token. Its start has the location, and its end often has the cause."""
+    """Drop the middle of a very long line. The start has the location, and the end often has the cause."""
     half = _LINE_CHARS_MAX // 2
     return line if len(line) <= _LINE_CHARS_MAX else f"{line[:half]} … {line[-half:]}"
 
@@ -55,10 +55,10 @@ def report_internal_error(error: BaseException) -> int:
 
 
 def with_whole_words(line: str) -> str:
-    """For standard error: a terminal that is too narrow for the line would break it within a word."""
+    """Wrap a line at spaces if standard error is a terminal that is too narrow for it."""
     try:
         columns = os.get_terminal_size(sys.stderr.fileno()).columns
-    except (OSError, ValueError):  # it is a file or a pipe: one line stays one line
+    except (OSError, ValueError):  # not a terminal: do not wrap
         return line
     if not 0 < columns < len(line):
         return line

@@ -1,4 +1,4 @@
-"""`faultline export FILE --to jsonl|history`: a recording for everyone else's tools."""
+"""`faultline export FILE --to jsonl|history`: convert a recording to JSON Lines for other tools."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def command(file: str, kind: str) -> int:
 
 
 def _fields_by_name(event: Event) -> dict[str, object]:
-    """Fields by name: the wire's arrays are for machines that know the order."""
+    """Convert an event to a dict with named fields. The wire format uses positional arrays."""
     return {"event": type(event).__name__} | {
         name: _json_value(getattr(event, name)) for name in event.__struct_fields__
     }

@@ -1,7 +1,8 @@
-"""The first two rows of the picture, while what draws the rest of it is loaded: whoever starts a lab waits for its first leader.
+"""Draws the dashboard's top two rows while Textual loads, so that the user sees the first election at once.
 
-Law 1: they are the rows of every screen (`title`, `pulse`), made by the same code, in the terminal's own colours.
-Law 2: a terminal that was taken, and not handed on to the dashboard, is given back.
+Invariants:
+- The rows come from the dashboard's own `title` and `pulse` panes, drawn in the terminal's default palette.
+- The terminal is restored unless it has been handed over to the dashboard.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ from tui.state import Row, UiState
 
 TAKE = "\x1b[?1049h\x1b[?25l\x1b[2J"
 GIVE_BACK = "\x1b[?25h\x1b[?1049l"
-# The names are those of `tui.widgets.themes`; what is not here is written plainly.
-_LOUDNESS = {
+# SGR codes for the style names of `tui.widgets.themes`. Other styles are drawn as plain text.
+_ATTRIBUTES = {
     "title": "1",
     "heading": "1",
     "badge": "7",
@@ -47,16 +48,16 @@ _COLOURS = {
 
 
 class FirstRows:
-    """`with` it, `hear` what the lab tells, and `hand_on` the terminal."""
+    """A context manager that enters the alternate screen and redraws the top rows as events arrive."""
 
     def __init__(self, view: ClusterView, ui: UiState) -> None:
         assert sys.__stdout__ is not None, "the dashboard requires a terminal"
         self._terminal = sys.__stdout__
         self._view = view
         self._ui = ui
-        self._styles = _LOUDNESS if "NO_COLOR" in os.environ else _LOUDNESS | _COLOURS
+        self._styles = _ATTRIBUTES if "NO_COLOR" in os.environ else _ATTRIBUTES | _COLOURS
         self._drawn = ""
-        self._handed_on = self._is_over = False
+        self._handed_over = self._closed = False
 
     def __enter__(self) -> Self:
         self._write(TAKE)
@@ -66,8 +67,8 @@ class FirstRows:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._is_over = True
-        if not self._handed_on:
+        self._closed = True
+        if not self._handed_over:
             self._write(GIVE_BACK)
 
     def hear(self, batch: tuple[Event, ...]) -> None:
@@ -75,23 +76,23 @@ class FirstRows:
         self._draw()
 
     def hand_on(self, write: Callable[[str], None]) -> None:
-        """The dashboard takes the terminal, and many are cleared then: the rows come once more, after what `write` has still to send."""
-        if not self._handed_on:
-            self._handed_on = True
+        """Hand the terminal over to the dashboard. Resend the rows through `write`, as many terminals clear here."""
+        if not self._handed_over:
+            self._handed_over = True
             write(self._drawn)
 
     def _draw(self) -> None:
-        if self._is_over:
-            return  # the lab may still tell something while it ends
-        with suppress(OSError):  # a terminal that is gone: the dashboard finds the same, and leaves
+        if self._closed:
+            return  # events can still arrive during shutdown
+        with suppress(OSError):  # the terminal is gone; the dashboard will notice and exit
             width = os.get_terminal_size(self._terminal.fileno()).columns
             rows = [*title.rows(self._view, self._ui, width, 1), *pulse.rows(self._view, self._ui, width, 1)]
-            text = "".join([f"\x1b[{y}H{self._written(row)}\x1b[K" for y, row in enumerate(rows, 1)])
+            text = "".join([f"\x1b[{y}H{self._render_row(row)}\x1b[K" for y, row in enumerate(rows, 1)])
             if text != self._drawn:
                 self._drawn = text
                 self._write(text)
 
-    def _written(self, row: Row) -> str:
+    def _render_row(self, row: Row) -> str:
         return "".join(
             [f"\x1b[{code}m{text}\x1b[m" if (code := self._styles.get(style)) else text for text, style in row]
         )

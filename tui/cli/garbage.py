@@ -1,6 +1,7 @@
-"""Garbage is looked for while nobody types.
+"""Runs full garbage collection while input is idle.
 
-One look through all objects takes 40 ms. Python looks when many have been made: when a key has just brought another picture.
+A full collection takes 40 ms. Python triggers one after many allocations, which is typically just after a key press has
+drawn a new frame.
 """
 
 from __future__ import annotations
@@ -11,13 +12,16 @@ from collections.abc import Callable
 from tui.shell.frame_clock import Timers
 
 QUIET_S = 1.0
-# How many looks through the young objects make a whole one due: Python's own measure, and that for a person who never pauses.
+# Young-generation collections before a full one: Python's default, and the limit for when input is never idle.
 DUE_AFTER = 10
 OVERDUE_AFTER = 100
 
 
 def collect_while_quiet(timers: Timers, shown: Callable[[], object]) -> None:
-    """From now on; what there is already stays for good. `shown()` is another object once a key has changed what is shown."""
+    """Freeze the existing objects and start collecting when idle.
+
+    `shown` must return a different object whenever input has changed the UI state.
+    """
     gc.freeze()  # half of all objects are modules, styles and panes
     gc.set_threshold(*gc.get_threshold()[:2], OVERDUE_AFTER)
     gc.enable()

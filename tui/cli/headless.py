@@ -1,9 +1,11 @@
-"""`faultline live --headless`: start, break by script, heal, count, judge, report.
+"""`faultline live --headless`: start a lab, run a script, heal, run the final checks and print a report.
 
-Law 1: the run ends healed: what was acknowledged is looked for again before anything is stopped.
-Law 2: the exit code is the judges' verdict, not ours: violation 1, not judged 3, environment 4.
-       Whom somebody else has ended is one fault more, told beside the verdict; who ended by itself has failed the run.
-Law 3: a lab that is to be kept goes on, healed, and is said to.
+Invariants:
+- All faults are healed and the acknowledged writes are verified before the lab stops.
+- The exit code is the checkers' verdict: 1 violation, 3 not fully checked, 4 environment failure.
+- A process killed from outside counts as another fault and is reported beside the verdict. A process that exits on its
+  own fails the run.
+- With `--keep`, the healed lab keeps running, and the report says so.
 """
 
 from __future__ import annotations
@@ -33,33 +35,31 @@ READY_DEADLINE_S = 20.0
 COUNT_DEADLINE_S = 15.0
 CLOSE_DEADLINE_S = 10.0
 THAWED_DEADLINE_S = 2.0
-# What only a leader can do has four seconds; the last line of a script may end with the run itself.
+# Commands that need a leader time out after 4 s, and a script's last line may run at the very end.
 ANSWERED_DEADLINE_S = 5.0
 EXITS_SHOWN_MAX = 20  # on standard error
 
 
 def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, lines: bool = False) -> int:
-    """Run a lab with a script, print the report and return the exit code. `lines`: also print events as they happen."""
-    stage, interrupted = asyncio.run(_run(spec, steps, for_us, lines))
-    reporter = stage.reporter
+    """Run a lab with a script, print the report and return the exit code. With `lines`, also print live events."""
+    run, interrupted = asyncio.run(_run(spec, steps, for_us, lines))
+    reporter = run.reporter
     document = reporter.document()
-    if stage.is_kept:
-        document["kept"] = stage.lab
-        complain(
-            f"the lab is still running: faultline attach {stage.lab} (to stop it: attach --stop {stage.lab})", GOOD
-        )
-    failure = stage.why_failed()
-    verdict = stage.derive_verdict()
-    document["exit_code"] = ENVIRONMENT if failure else INTERRUPTED if interrupted else int(verdict.code)
-    print(
-        json.dumps(document, ensure_ascii=False)
-        if as_json
-        else spoken_summary(document)
-        if lines
-        else summary(document)
-    )
+    if run.is_kept:
+        document["kept"] = run.lab
+        complain(f"the lab is still running: faultline attach {run.lab} (to stop it: attach --stop {run.lab})", GOOD)
+    failure = run.why_failed()
+    verdict = run.derive_verdict()
+    if failure:
+        document["exit_code"] = ENVIRONMENT
+    else:
+        document["exit_code"] = INTERRUPTED if interrupted else int(verdict.code)
+    if as_json:
+        print(json.dumps(document, ensure_ascii=False))
+    else:
+        print(spoken_summary(document) if lines else summary(document))
     for lost in reporter.unwritten:
-        complain(lost, GOOD)  # the verdict stands without it
+        complain(lost, GOOD)  # a failed write does not change the verdict
     if failure:
         raise EnvironmentFailed(failure)
     for found in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
@@ -74,37 +74,37 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
 
 
 async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tuple[_HeadlessRun, bool]:
-    """The lab from beginning to end, and whether somebody broke it off. An interrupt counts at every moment, the last count included."""
+    """Run the lab to its end. Return the run and whether a signal interrupted it, even during the final checks."""
     interrupt = asyncio.Event()
     _stop_on_signals(interrupt)
     session = await LiveSession.open(spec)
-    stage = _HeadlessRun(session, steps, Announcer() if lines else None)
+    run = _HeadlessRun(session, steps, Announcer() if lines else None)
     async with asyncio.TaskGroup() as tasks:
-        hearing = tasks.create_task(stage.hear())
-        act = tasks.create_task(stage.act(for_us))
+        receiver = tasks.create_task(run.hear())
+        act = tasks.create_task(run.act(for_us))
         stopper = tasks.create_task(interrupt.wait())
-        await asyncio.wait({act, stopper, hearing}, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait({act, stopper, receiver}, return_when=asyncio.FIRST_COMPLETED)
         stopper.cancel()
         act.cancel()
-        if hearing.done() and not interrupt.is_set():
-            stage.failed = stage.lost or f"the lab ended early: {stage.reporter.view.closed}"
+        if receiver.done() and not interrupt.is_set():
+            run.failed = run.lost or f"the lab ended early: {run.reporter.view.closed}"
         await session.close()
-        if not stage.reporter.view.kept:
+        if not run.reporter.view.kept:
             with suppress(TimeoutError):  # not closed: `clean_exit` stays false
                 async with asyncio.timeout(CLOSE_DEADLINE_S):
-                    await hearing
-        hearing.cancel()
-    return stage, interrupt.is_set()
+                    await receiver
+        receiver.cancel()
+    return run, interrupt.is_set()
 
 
 def _stop_on_signals(interrupt: asyncio.Event) -> None:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is not signal.SIG_IGN:  # under nohup a closed terminal is no reason
+        if signal.getsignal(number) is not signal.SIG_IGN:  # respect nohup
             asyncio.get_running_loop().add_signal_handler(number, interrupt.set)
 
 
 class _HeadlessRun:
-    """The session's events, folded, and a bell that rings at each batch."""
+    """Drives one headless run and feeds its events to a `Reporter`."""
 
     def __init__(self, session: LiveSession, steps: Steps, announcer: Announcer | None = None) -> None:
         self._session = session
@@ -112,16 +112,16 @@ class _HeadlessRun:
         self.lab = session.run_dir.name
         self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
         self.failed = ""
-        self.lost = ""  # why nobody tells of the lab any more, though it has not said that it ended
+        self.lost = ""  # the error if the supervisor connection was lost before the lab closed
         self._first_down: NodeId = ""
-        self._batch_came = asyncio.Event()
+        self._batch_received = asyncio.Event()
 
     async def hear(self) -> None:
-        """Fold until the lab is over."""
+        """Process events until the lab closes or the connection is lost."""
         try:
             async for batch in self._session.events():
                 self.reporter.feed(batch)
-                self._batch_came.set()
+                self._batch_received.set()
                 if self._announcer is not None:
                     for line in (
                         *answers(batch, self._session.name),
@@ -133,7 +133,7 @@ class _HeadlessRun:
 
     @property
     def over(self) -> bool:
-        """The lab has ended, whether or not that was wanted."""
+        """Whether the lab has stopped, cleanly or not."""
         return bool(self.reporter.view.closed)
 
     @property
@@ -159,11 +159,11 @@ class _HeadlessRun:
     async def _wait_until(self, met: Callable[[], object], deadline_s: float) -> None:
         async with asyncio.timeout(deadline_s):
             while not met():
-                self._batch_came.clear()
-                await self._batch_came.wait()
+                self._batch_received.clear()
+                await self._batch_received.wait()
 
     async def act(self, for_us: Micros) -> None:
-        """Wait for the cluster, play the script, let the time pass, count."""
+        """Wait for the cluster, run the script, wait until `for_us` has passed, then run the final checks."""
         reporter = self.reporter
         try:
             await self._wait_until(
@@ -179,18 +179,18 @@ class _HeadlessRun:
         await play(self._session, reporter.script, zero_s)
         await asyncio.sleep(max(0.0, zero_s + for_us / SECOND - asyncio.get_running_loop().time()))
         with suppress(TimeoutError):
-            await self._thaw()
-        with suppress(TimeoutError):  # the report names them
+            await self._resume_if_frozen()
+        with suppress(TimeoutError):  # the report lists commands without a response
             await self._wait_until(lambda: not reporter.script.pending, ANSWERED_DEADLINE_S)
-        with suppress(TimeoutError):  # not counted: the exit code is "unknown"
-            await self._heal_and_count()
+        with suppress(TimeoutError):  # on timeout, the verdict is "unknown"
+            await self._heal_and_audit()
 
     def _first_node_down(self) -> NodeId:
-        """The first node that ended, before anything was broken by us; "" while there is none."""
+        """Return the first node that is down, or "". Used to detect failures before any fault is injected."""
         return next((node.node for node in self.reporter.view.nodes.values() if node.process == "down"), "")
 
     def why_failed(self) -> str:
-        """Why there was no run to judge."""
+        """Return the reason why the run failed to start or ended early, or ""."""
         if not self._first_down:
             return self.failed
         view = self.reporter.view
@@ -199,25 +199,25 @@ class _HeadlessRun:
         reason = exit.last_words[-1] if exit is not None and has_error_message else view.nodes[self._first_down].why
         return f"{self._first_down} exited: {reason}"
 
-    async def _thaw(self) -> None:
-        """Who stands still can neither meet an expectation nor be judged."""
+    async def _resume_if_frozen(self) -> None:
+        """Resume a frozen lab, which could neither meet expectations nor be checked."""
         if self.reporter.view.frozen:
             complain("the lab was frozen at the end of the run; resuming it for the final checks", GOOD)
             await self._session.submit("thaw")
             await self._wait_until(lambda: not self.reporter.view.frozen, THAWED_DEADLINE_S)
 
-    async def _heal_and_count(self) -> None:
-        """Heal everything and wait for the final count of what was acknowledged."""
+    async def _heal_and_audit(self) -> None:
+        """Heal all faults and wait for the final check of acknowledged writes."""
         before = self.reporter.view
         await self._session.submit("heal")
-        await self._wait_until(lambda: self._counted_since(before) or self.reporter.view.frozen, COUNT_DEADLINE_S)
-        if self.reporter.view.frozen:  # in the script's last moment
-            await self._thaw()
+        await self._wait_until(lambda: self._audited_since(before) or self.reporter.view.frozen, COUNT_DEADLINE_S)
+        if self.reporter.view.frozen:  # the script's last line froze the lab
+            await self._resume_if_frozen()
             await self._session.submit("heal")
-            await self._wait_until(lambda: self._counted_since(before), COUNT_DEADLINE_S)
+            await self._wait_until(lambda: self._audited_since(before), COUNT_DEADLINE_S)
 
-    def _counted_since(self, before: ClusterView) -> bool:
-        """Or it is known that the count cannot be made."""
+    def _audited_since(self, before: ClusterView) -> bool:
+        """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
         now = self.reporter.view
         light = self.reporter.view.lights.get("acked")
         impossible = light is not None and light.state == "unknown" and light is not before.lights.get("acked")

@@ -1,6 +1,6 @@
-"""What the commands about incidents share: their options, where runs are kept, and verdicts as exit codes.
+"""Options and helpers shared by the incident commands.
 
-Law 1: a verdict is an exit code: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. Of several runs the worst trouble counts first.
+Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. For several runs, the most severe one applies.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ _EXITS = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONM
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-def _slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
-    """`split brain scheduler` is `split-brain-scheduler`, and so is its number in the list."""
+def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
+    """Resolve an incident's number or name, such as `split brain scheduler`, to its slug."""
     from scenarios.seed_rows import rows
 
     if not words:
@@ -40,12 +40,12 @@ def _slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) ->
 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
-SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_slug)
-SLUG_IF_ANY = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_slug)  # else ""
+SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
+SLUG_IF_ANY = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # else ""
 JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
-_KEPT = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
-RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_KEPT)
-_BACKENDS = (
+_RUNS_HELP = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
+RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
+_BACKENDS_HELP = (
     "Use an external server: redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://…, "
     "kv=etcd://HOST:PORT,HOST:PORT. For TLS: rediss://, mqtts://, "
     "etcds://…?cacert=FILE&cert=FILE&key=FILE. kv=etcd starts the locally installed etcd."
@@ -57,7 +57,7 @@ _OPTIONS = (
         type=DecimalNumber(0.1, 20.0),
         help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]",
     ),
-    click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS),
+    click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS_HELP),
     RUNS,
     JSON,
 )
@@ -76,14 +76,14 @@ class VariantChoice(click.Choice[str]):
 
 
 def run_options(command: F) -> F:
-    """Of every command that runs an incident."""
+    """Add the options shared by all commands that run an incident."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
 
 
 def runs_dir(wanted: str) -> Path:
-    """Where run directories are kept: as asked, or with this user's other state."""
+    """Create and return the directory for run records: `wanted`, or the default in the user's state directory."""
     from cluster.processes.rundir import absolute
 
     path = absolute(wanted) if wanted else runs_home()
@@ -92,14 +92,14 @@ def runs_dir(wanted: str) -> Path:
 
 
 def named_backends(texts: Iterable[str], card: Card) -> dict[str, tuple[str, ...]]:
-    """`redis=URL`, or several URLs with commas between them, of the backends that the incident has."""
+    """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
     from scenarios.run.servers import check_urls
 
     found: dict[str, tuple[str, ...]] = {}
     for text in texts:
         name, equals, urls = text.strip().strip("\"'").partition("=")
         name = name.strip().lower()
-        if not equals or not name.isalnum():  # it may have a password in it: it is not repeated
+        if not equals or not name.isalnum():  # do not echo the value: it may contain a password
             raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(card.backend) or 'none'}")
         found[name] = (*found.get(name, ()), urls)
     return check_urls(card.backend, found, card.slug)
@@ -108,8 +108,11 @@ def named_backends(texts: Iterable[str], card: Card) -> dict[str, tuple[str, ...
 def read_backends(
     texts: Iterable[str], card: Card, runs: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
-    """Those that are named; which of them runs with these toggles use, are asked whether they can be. Also the scale of these runs: as
-    asked, or what this machine wants now; an etcd may not be able to play as fast."""
+    """Parse `--backend` values and probe the servers that `runs` (the settings of each run) will use.
+
+    Return the URLs by backend and the time scale. The scale defaults to what this machine's load requires, and is
+    raised if an external etcd cannot support it.
+    """
     from scenarios.run.external_servers import probe_external_servers
 
     checked = named_backends(texts, card)
@@ -126,12 +129,12 @@ def read_backends(
 
 
 def put(document: Any, words: Callable[[], str], *, as_json: bool) -> None:
-    """On standard output: one document, or its words."""
+    """Print a result to standard output: `document` as JSON, or the text that `words` returns."""
     print(msgspec.json.encode(document).decode() if as_json else as_typed(words()), flush=True)
 
 
 def tell_exits(outcomes: Iterable[Outcome]) -> None:
-    """Beside a document, whose reader may look at the verdict alone: who ended though nobody had asked for it."""
+    """Report unexpected process exits on standard error, in case the JSON consumer reads only the verdict."""
     from scenarios.records.outcome import variant_name
 
     for outcome in outcomes:
@@ -144,18 +147,20 @@ def exit_code(verdict: str) -> int:
 
 
 def worst(outcomes: Iterable[Any]) -> int:
-    """Of runs that were only to be compared: ERROR and VACUOUS count, FAIL and PASS are both answers."""
+    """Return the exit code for runs that are only compared: ERROR and VACUOUS are failures, PASS and FAIL are not."""
     verdicts = {outcome.verdict for outcome in outcomes}
-    return ENVIRONMENT if "ERROR" in verdicts else UNKNOWN if "VACUOUS" in verdicts else GOOD
+    if "ERROR" in verdicts:
+        return ENVIRONMENT
+    return UNKNOWN if "VACUOUS" in verdicts else GOOD
 
 
 def exit_of_pair(found: Pair) -> int:
-    """Good is: broken FAIL, canonical PASS, under the same faults."""
-    return (
-        GOOD if found.good else worst((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
-    )
+    """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
+    if found.good:
+        return GOOD
+    return worst((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
 
 
 def progress(text: str) -> None:
-    """While it takes its time: on standard error."""
+    """Print a progress message to standard error."""
     click.echo(f"faultline: {text}", err=True)

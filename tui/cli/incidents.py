@@ -1,4 +1,4 @@
-"""`faultline incidents`: all 24, and what the last runs of those that are built came to."""
+"""`faultline incidents`: list the incidents and their latest verdicts."""
 
 from __future__ import annotations
 

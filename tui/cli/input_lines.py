@@ -1,6 +1,7 @@
-"""Whole lines from a terminal, a pipe or a file, as they come.
+"""Reads lines asynchronously from a terminal, a pipe or a file.
 
-Law 1: nobody who waits for a line holds up the loop, and standard input stays as it was: what shares the terminal needs it so.
+Reading never blocks the event loop, and never makes the descriptor non-blocking, because other processes may share the
+terminal.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ _POLL_INTERVAL_S = 0.02
 
 
 class InputWatcher:
-    """Calls `readable` whenever a read from `source` would not block. Unlike `loop.add_reader`, it accepts any kind of file."""
+    """Calls `readable` whenever reading `source` would not block. Unlike `loop.add_reader`, it accepts any file."""
 
     def __init__(self, source: int, readable: Callable[[], None]) -> None:
         self._source = source
@@ -44,7 +45,7 @@ class InputWatcher:
 
 
 class InputLines:
-    """`line(text)` for each; `ended()` at the end of a pipe or a file, or whenever ctrl+d is pressed; `gone()`: the terminal is."""
+    """Calls `line` for each input line, `ended` at every EOF (including Ctrl-D), and `gone` if a read fails."""
 
     def __init__(
         self, source: int, line: Callable[[str], None], ended: Callable[[], None], gone: Callable[[], None]
@@ -53,7 +54,7 @@ class InputLines:
         self._line = line
         self._ended = ended
         self._gone = gone
-        self._unread = b""
+        self._partial_line = b""
         self._watcher = InputWatcher(source, self._read)
 
     def start(self) -> None:
@@ -69,11 +70,11 @@ class InputLines:
             self.stop()
             self._gone()
             return
-        *lines, self._unread = (self._unread + (data or b"\n" * bool(self._unread))).split(b"\n")
-        self._unread = self._unread[-BYTES_MAX:]
+        *lines, self._partial_line = (self._partial_line + (data or b"\n" * bool(self._partial_line))).split(b"\n")
+        self._partial_line = self._partial_line[-BYTES_MAX:]
         for line in lines:
             self._line(line.decode("utf-8", "replace").strip())
         if not data:
-            if not os.isatty(self._source):  # a terminal goes on after ctrl+d
+            if not os.isatty(self._source):  # a terminal stays readable after Ctrl-D
                 self.stop()
             self._ended()

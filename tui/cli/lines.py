@@ -1,7 +1,10 @@
-"""`faultline live --lines`: a seat without a screen, for screen readers and braille: a sentence a line, and commands as after `:`.
+"""`faultline live --lines`: a line-based lab client for screen readers and braille displays.
 
-Law 1: no byte but text and line ends goes out: no colour, no cursor, nothing that is written over.
-Law 2: what asks first in the dashboard asks here: whatever costs the majority, data or the lab.
+It prints one sentence per line and accepts the commands of the dashboard's command line.
+
+Invariants:
+- Output is plain text, without color, cursor movement or overwriting.
+- As in the dashboard, a command that would lose the quorum, destroy data or stop the lab needs confirmation.
 """
 
 from __future__ import annotations
@@ -53,29 +56,29 @@ QUESTIONS: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
 
 
 def run_lines(spec: LabSpec, steps: Steps) -> int:
-    """Start a lab and listen to it."""
+    """Start a lab and run the line-based client. Return the exit code."""
 
     async def opened() -> int:
-        return await _listen_at_seat(await LiveSession.open(spec), steps)
+        return await _run_client(await LiveSession.open(spec), steps)
 
     return asyncio.run(opened())
 
 
 def attach_lines(run_dir: str, *, observe: bool) -> int:
-    """Another seat at a running lab."""
+    """Attach the line-based client to a running lab. Return the exit code."""
 
     async def attached() -> int:
-        return await _listen_at_seat(await LiveSession.attach(run_dir, observer=observe))
+        return await _run_client(await LiveSession.attach(run_dir, observer=observe))
 
     return asyncio.run(attached())
 
 
 def say(text: str) -> None:
-    """One line, out at once."""
+    """Print one sanitized line and flush it."""
     print(seen(as_typed(text)), flush=True)
 
 
-async def _listen_at_seat(session: LiveSession, steps: Steps = ()) -> int:
+async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     home = state_home()
     at_once = merged_config({}, os.environ, config_file(), home).of("leave") == "at-once"
     source = sys.stdin.fileno()
@@ -83,15 +86,15 @@ async def _listen_at_seat(session: LiveSession, steps: Steps = ()) -> int:
     seat = Seat(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
     lines = InputLines(source, seat.given, seat.no_more_lines, seat.ended)
     loop = asyncio.get_running_loop()
-    heard = {
+    handlers = {
         signal.SIGINT: seat.interrupted,
         signal.SIGTERM: seat.ended,
         signal.SIGHUP: seat.ended,
         signal.SIGTSTP: seat.to_the_shell,
     }
-    for number, hear in heard.items():
+    for number, handler in handlers.items():
         if signal.getsignal(number) is not signal.SIG_IGN:
-            loop.add_signal_handler(number, hear)
+            loop.add_signal_handler(number, handler)
     if seat.asks:
         say(WELCOME)
     async with asyncio.TaskGroup() as tasks:
@@ -107,16 +110,18 @@ async def _listen_at_seat(session: LiveSession, steps: Steps = ()) -> int:
         say(plain_text.plain(f"{label}: {text}"))
     say(plain_text.plain(f"The lab {farewell(seat.store.view)}."))
     if session.run_dir.exists():
-        say(
-            f"Lab {session.run_dir.name} is still running. Run faultline attach {session.run_dir.name} to attach, or add --stop to stop it."
-        )
+        name = session.run_dir.name
+        say(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")
     return seat.code()
 
 
 class Seat:
-    """One person's lines to a lab, and its sentences back. `left` is set when the person goes, or the lab is over.
+    """A line-based client: sends the user's commands to a lab and prints its events as sentences.
 
-    `asks`: somebody is there to be asked; what comes from a pipe is done as it stands, and ends with its last answer.
+    Attributes:
+        left: Set when the user quits or the lab stops.
+        asks: Whether the input is interactive. Piped commands run without confirmation, and the client exits after the
+            last response.
     """
 
     def __init__(
@@ -129,83 +134,83 @@ class Seat:
         self.asks = asks
         self._leaves_at_once = leaves_at_once
         self._commands: asyncio.Queue[str] = asyncio.Queue()
-        self._unanswered_count = 0  # commands that have no answer yet
-        self._read_whole = False  # a script from a pipe, of which a line may have failed
-        self._failed = GOOD
+        self._pending_count = 0  # commands awaiting a response
+        self._input_ended = False  # piped input has reached EOF
+        self._script_exit_code = GOOD
         self._announcer = Announcer(advises=asks and not store.ui.observer)
-        self._command_to_confirm: CheckedCommand | None = None  # a command that waits for a yes
-        self._leaving = False  # the question whether to leave was the last word
+        self._command_to_confirm: CheckedCommand | None = None
+        self._confirming_quit = False  # the previous line asked to quit and needs confirmation
         self._signalled = False
         self._lost = ""
 
     def code(self) -> int:
-        """As of a headless run: what the judges say, where nobody broke it off."""
+        """Return the exit code: the checkers' verdict, unless the client was interrupted or lost its connection."""
         if self._signalled:
             return INTERRUPTED
         if self._lost:
             return ENVIRONMENT
         if code := derive_interactive_verdict(self.store.view, self.script).code:
             return int(code)
-        return GOOD if self.asks else self._failed
+        return GOOD if self.asks else self._script_exit_code
 
-    # ---- from the lab -----------------------------------------------------------------------------------------------
+    # ---- events from the lab ----------------------------------------------------------------------------------------
 
     async def hear(self) -> None:
-        """Until the lab is over."""
+        """Process and announce events until the lab stops or the connection is lost."""
         try:
             async for batch in self._session.events():
                 self.store.feed(batch)
                 for line in answers(batch, self._session.name):
                     say(line)
-                self._tell_news()
+                self._print_announcements()
                 for done in (
                     event for event in batch if isinstance(event, CommandDone) and event.seat == self._session.name
                 ):
-                    self._count_answer(ok=done.ok)
+                    self._record_response(ok=done.ok)
         except FaultlineError as error:
             self._lost = str(error)
             say(plain_text.plain(f"Lost the connection to the lab: {error}."))
         self.left.set()
 
     async def announce(self) -> None:
-        """What has settled is said though nothing new comes."""
+        """Poll the announcer, so that a settled state is announced even when no events arrive."""
         while True:
             await asyncio.sleep(LOOK_S)
-            self._tell_news()
+            self._print_announcements()
 
-    def _tell_news(self) -> None:
+    def _print_announcements(self) -> None:
         for line in self._announcer.news(self.store.view, now_us()):
             say(line)
 
-    # ---- from the person --------------------------------------------------------------------------------------------
+    # ---- user input -------------------------------------------------------------------------------------------------
 
     def given(self, line: str) -> None:
-        """A whole line."""
-        asked = self._command_to_confirm
+        """Handle one input line: a confirmation, a query or a lab command."""
+        unconfirmed = self._command_to_confirm
         self._command_to_confirm = None
-        leaving = self._leaving
-        self._leaving = False
-        if asked is not None and line.lower() in ((asked.typed,) if asked.typed else ("y", "yes")):
-            self._give(asked.text)
-        elif asked is not None and line.lower() in ("", "n", "no"):
+        leaving = self._confirming_quit
+        self._confirming_quit = False
+        if unconfirmed is not None and line.lower() in ((unconfirmed.typed,) if unconfirmed.typed else ("y", "yes")):
+            self._enqueue(unconfirmed.text)
+        elif unconfirmed is not None and line.lower() in ("", "n", "no"):
             say("Cancelled.")
         elif line in ("q", "quit", "exit"):
-            self._leaving = leaving
+            self._confirming_quit = leaving
             self.leave()
         elif line.split(" ")[0] in ("help", "h", "?"):
-            for said in _help(line.partition(" ")[2].strip()):
-                say(said)
+            for text in _help(line.partition(" ")[2].strip()):
+                say(text)
         elif (line := "" if line == "status" else line) in QUESTIONS:
-            for said in QUESTIONS[line][0](self.store.view):
-                say(said)
+            for text in QUESTIONS[line][0](self.store.view):
+                say(text)
             if not line:
                 self._announcer.told(self.store.view)
         elif line in self.store.view.nodes:
             say(plain_text.plain(plain_text.node(self.store.view, line)))
         else:
-            self._check_and_give(line)
+            self._validate_and_enqueue(line)
 
-    def _check_and_give(self, text: str) -> None:
+    def _validate_and_enqueue(self, text: str) -> None:
         try:
             if self.store.ui.observer:
                 raise UsageError("this client is a read-only observer")
@@ -217,60 +222,59 @@ class Seat:
                 if verb is not None and not self.store.ui.observer
                 else " Type help to list commands."
             )
-            problem = (
-                error.problem if isinstance(error, ParseError) else str(error)
-            )  # a column number is useless when spoken
+            # A column number is useless when spoken.
+            problem = error.problem if isinstance(error, ParseError) else str(error)
             say(f"Error: {plain_text.ended(problem)}{more}")
-            self._failed = USAGE
+            self._script_exit_code = USAGE
             return
         if not command.sentence or not self.asks:
-            self._give(command.text)
+            self._enqueue(command.text)
             return
         self._command_to_confirm = command
         say(plain_text.plain(command.sentence))
         say(f"Type {command.typed or 'yes'} to confirm, or enter an empty line to cancel.")
 
-    def _give(self, text: str) -> None:
-        self._unanswered_count += 1
+    def _enqueue(self, text: str) -> None:
+        self._pending_count += 1
         self._commands.put_nowait(text)
 
     async def submit(self) -> None:
-        """What was given, in its order."""
+        """Submit the queued commands in order."""
         while True:
             text = await self._commands.get()
             try:
                 await self._session.submit(text)
             except FaultlineError as error:
                 say(f"Rejected: {error}")
-                self._count_answer(ok=False)
+                self._record_response(ok=False)
 
-    def _count_answer(self, *, ok: bool) -> None:
-        self._unanswered_count -= 1
-        self._failed = self._failed if ok else UNKNOWN
-        self._end_of_script()
+    def _record_response(self, *, ok: bool) -> None:
+        self._pending_count -= 1
+        self._script_exit_code = self._script_exit_code if ok else UNKNOWN
+        self._exit_if_script_done()
 
-    # ---- leaving ----------------------------------------------------------------------------------------------------
+    # ---- quitting ---------------------------------------------------------------------------------------------------
 
     def no_more_lines(self) -> None:
-        """ctrl+d, or the end of a script, which waits for its answers."""
+        """Handle EOF: quit if interactive, or else exit once all responses have arrived."""
         if self.asks:
             self.leave()
         else:
-            self._read_whole = True
-            self._end_of_script()
+            self._input_ended = True
+            self._exit_if_script_done()
 
-    def _end_of_script(self) -> None:
-        if self._read_whole and self._unanswered_count <= 0:
+    def _exit_if_script_done(self) -> None:
+        if self._input_ended and self._pending_count <= 0:
             self.left.set()
 
     def leave(self) -> None:
-        """At once where nothing ends with it; else the second time."""
+        """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
         ends = quit_sentence(store.view, store.ui, store.seat)
-        if self._leaving or self._leaves_at_once or not ends:
+        if self._confirming_quit or self._leaves_at_once or not ends:
             self.left.set()
             return
-        self._leaving = True
+        self._confirming_quit = True
         say(
             plain_text.plain(
                 f"{ends} Type quit again to confirm, or type keep to leave the lab running after you quit."
@@ -278,7 +282,7 @@ class Seat:
         )
 
     def to_the_shell(self) -> None:
-        """ctrl+z: the lab goes on, and costs nobody who does not listen; after `fg` comes what is true by then."""
+        """Handle Ctrl-Z: pause the event stream and suspend. The lab keeps running; `fg` resyncs to its state."""
         if not shell_waits():
             say("Cannot suspend: there is no parent shell with job control.")
             return
@@ -291,18 +295,18 @@ class Seat:
         asyncio.get_running_loop().call_later(SEND_BEFORE_SUSPEND_S, stop)
 
     def interrupted(self) -> None:
-        """ctrl+c."""
+        """Handle Ctrl-C like `quit`, but exit with the interrupt code."""
         self.leave()
         self._signalled = self.left.is_set()
 
     def ended(self) -> None:
-        """Asked to end from outside, or nobody is there any more."""
+        """Exit at once, after a termination signal or the loss of the terminal."""
         self._signalled = True
         self.left.set()
 
 
 def _help(about: str) -> list[str]:
-    """All words, or one command."""
+    """Return the help for one command, or the overview if `about` is empty."""
     if not about:
         asking = [f"{word or 'An empty line'}: shows {what}." for word, (_, what) in QUESTIONS.items()]
         verbs = ", ".join(verb.name for verb in VERBS)

@@ -1,4 +1,4 @@
-"""`faultline live`: a cluster, and a dashboard or a script that breaks it."""
+"""`faultline live`: start a cluster with the dashboard, the line-based client or a headless script."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from tui.cli.mistakes import list_if_asked
 from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
 
-_TIED = "\0"  # a space at which no line may end
+_NO_BREAK = "\0"  # placeholder for a non-breaking space
 
 
-def _verbs() -> str:
+def _format_command_list() -> str:
     """List the script commands by group: the first form of each, and every form of `every` and `expect`."""
     groups: dict[str, list[str]] = {}
     for verb in VERBS:
@@ -32,9 +32,9 @@ def _verbs() -> str:
         groups.setdefault(verb.group, []).extend(forms if verb.verb in ("every", "expect") else forms[:1])
     lines: list[str] = []
     for group, forms in groups.items():
-        text = " · ".join(form.replace(" ", _TIED) for form in forms)
+        text = " · ".join(form.replace(" ", _NO_BREAK) for form in forms)
         lines += wrap_words(text, 76, first=f"  {group:<10}", rest=" " * 12, split_long=True)
-    return "\n".join(lines).replace(_TIED, " ")
+    return "\n".join(lines).replace(_NO_BREAK, " ")
 
 
 EPILOG = f"""\b
@@ -54,17 +54,18 @@ A script has one command per line. Time 0 is when all nodes are up and a leader 
 
 \b
 Commands (the same as on the dashboard's command line):
-{_verbs()}
+{_format_command_list()}
 
 A target T is a node (n2), a list (n2,n3), a role, or one member of a role (followers.1).
 Roles are resolved when the line runs: {", ".join(ROLES)}.
 
 Node states for `expect`: {", ".join(EXPECTED_OF_NODES)}.
 
-Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and other faults after 10 min. `heal` ends all faults.
+Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and other faults after 10 min.
+`heal` ends all faults.
 
-The report lists the outcome of every line, and every unexpected process exit with its cause. A node that crashes on its own is a violation;
-a process killed from outside does not change the verdict.
+The report lists the outcome of every line, and every unexpected process exit with its cause. A node that crashes on
+its own is a violation; a process killed from outside does not change the verdict.
 
 \b
 Exit codes:
@@ -169,11 +170,11 @@ def command(
 
     lines = lines or (not headless and only_lines())
     is_script_optional = not script
-    if lines and not sys.stdin.isatty():  # what is piped is a script
+    if lines and not sys.stdin.isatty():  # piped input is a script
         headless = True
         script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
-    _check_companions(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
+    _check_required_options(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
     from cluster.commands.toggles import mistakes
     from cluster.session.journal import check_recording_path
     from cluster.supervisor.data import settled
@@ -208,8 +209,8 @@ def command(
     return run_dashboard(spec, steps, theme=theme, ascii_only=ascii_only, reads_stdin=script == "-")
 
 
-def _check_companions(*pairs: tuple[str, bool, str, str]) -> None:
-    """Options that mean nothing without another."""
+def _check_required_options(*pairs: tuple[str, bool, str, str]) -> None:
+    """Raise `UsageError` if an option is given without the option that it requires."""
     for option, given, other, value in pairs:
         if given and not value:
             raise UsageError(f"{option} requires {other}")
@@ -223,15 +224,15 @@ def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros 
 
 
 def _check_data(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> None:
-    """What nodes kept there before, if anywhere."""
+    """Inspect the existing node data in `--data`: repair damaged logs if requested, and warn about missing ones."""
     if damaged:
         _keep_readable_logs(Path(data), nodes)
     if data:
-        _tell_emptied(Path(data), nodes)
+        _warn_about_missing_logs(Path(data), nodes)
 
 
 def _keep_readable_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
-    """Each damaged log gives way to what can be read of it, and what is lost is told before anything starts."""
+    """Replace each damaged log with its readable part, and report what is lost."""
     from cluster.node.log_repair import mend
 
     for node in nodes:
@@ -243,8 +244,11 @@ def _keep_readable_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
                 complain(f"{node}: the damaged files were saved in {kept}", GOOD)
 
 
-def _tell_emptied(data: Path, nodes: tuple[NodeId, ...]) -> None:
-    """Who has lost all may vote twice in one term. Where nobody has a log, the lab is new, or its judges say what is gone."""
+def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
+    """Warn about nodes without a log, which may vote twice in one term.
+
+    If no node has a log, either the lab is new or the checkers will report the loss.
+    """
     from cluster.node.segments import has_log
 
     emptied = [node for node in nodes if not has_log(data / node)]
@@ -268,7 +272,7 @@ def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
 
 
 def _script(path: str, nodes: tuple[NodeId, ...], *, optional: bool = False) -> list[ScriptLine]:
-    """Read the script. `optional`: the user did not pass `--script`, so empty standard input means that there is none."""
+    """Read the script. With `optional` (no `--script` was given), empty standard input means no script."""
     if not path:
         return []
     name, text = read_script(path)

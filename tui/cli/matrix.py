@@ -1,4 +1,4 @@
-"""`faultline matrix SLUG`: what each mitigation alone would have changed."""
+"""`faultline matrix SLUG`: measure the effect of each of an incident's mitigations in isolation."""
 
 from __future__ import annotations
 
@@ -31,8 +31,8 @@ def command(
 ) -> int:
     """Test an incident's mitigations one at a time.
 
-    Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. If the incident spec crosses
-    two settings, every combination of their values runs too.
+    Runs the broken variant, then each single setting change, then the fixed variant, all with the same seed. If the
+    incident spec crosses two settings, every combination of their values runs too.
     """
     from scenarios.card.model import choose
     from scenarios.catalog import load
@@ -69,49 +69,49 @@ def command(
         document["effects"] = found
     put(
         document,
-        lambda: words_of_matrix(rows, left_out, table) + (_smallest_cure_text(found) if save else ""),
+        lambda: words_of_matrix(rows, left_out, table) + (_minimal_fix_text(found) if save else ""),
         as_json=as_json,
     )
     return worst(row.outcome for row in rows)
 
 
 def _measure_mitigations(
-    card: Card, rows: Sequence[Row], asked: RunOptions, run_here: Callable[..., Outcome]
+    card: Card, rows: Sequence[Row], options: RunOptions, run_here: Callable[..., Outcome]
 ) -> Effects:
-    """Each mitigation alone, and the least of the canonical settings that cures it: kept for debriefs."""
+    """Collect the effect of each mitigation, search for the minimal fix, and save both for drill debriefs."""
     from scenarios.drill import effects as e
     from scenarios.drill.plan import possible
 
     known = {row.changed: e.measured_of(card, tuple(row.changed.split()), row.outcome) for row in rows[1:-1]}
 
-    def cures(settings: tuple[str, ...]) -> bool:
+    def is_fix(settings: tuple[str, ...]) -> bool:
         label = " ".join(settings)
         if label not in known:
             progress(f"{card.slug}: testing {label} as a fix …")
-            known[label] = e.measured_of(card, settings, run_here(replace(asked, settings=settings), first=False))
+            known[label] = e.measured_of(card, settings, run_here(replace(options, settings=settings), first=False))
         return known[label].cures
 
-    levers = {toggle.name for toggle in card.toggle if not toggle.staged}
+    adjustable = {toggle.name for toggle in card.toggle if not toggle.staged}
     alone = tuple(
-        one for one in known.values() if len(one.settings) == 1 and one.settings[0].partition("=")[0] in levers
+        one for one in known.values() if len(one.settings) == 1 and one.settings[0].partition("=")[0] in adjustable
     )
     untouched = e.measured_of(card, (), rows[0].outcome)
     progress(f"{card.slug}: repeating the broken run to measure variation …")
-    further = [run_here(asked, first=False)]
+    further = [run_here(options, first=False)]
     if further[0].violations.count != untouched.violations:
-        further += [run_here(asked, first=False) for _ in range(2)]
+        further += [run_here(options, first=False) for _ in range(2)]
     again = tuple(outcome.violations.count for outcome in further if outcome.verdict == untouched.verdict)
-    cure = e.smallest_cure(e.canonical_settings(card), cures)
-    found = e.Effects(e.FORMAT, card.slug, asked.seed or 0, untouched, alone, cure, again=again)
+    cure = e.smallest_cure(e.canonical_settings(card), is_fix)
+    found = e.Effects(e.FORMAT, card.slug, options.seed or 0, untouched, alone, cure, again=again)
     if found.cure:
         beside = ((one, (*found.cure, one)) for one in found.unnoticed)
-        found = replace(found, harmless=tuple(one for one, both in beside if possible(card, both) and cures(both)))
+        found = replace(found, harmless=tuple(one for one, both in beside if possible(card, both) and is_fix(both)))
     if (home := effects_home()) is not None:
         e.save(home, found)
     return found
 
 
-def _smallest_cure_text(found: Effects) -> str:
+def _minimal_fix_text(found: Effects) -> str:
     home = effects_home()
     kept = f" Saved to {home / found.slug}.json." if home is not None else ""
     return f"\n\nMinimal fix: {listed(found.cure) or 'none found'}.{kept}"

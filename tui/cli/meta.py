@@ -1,4 +1,4 @@
-"""`faultline meta SLUG`: the cases that must follow from the mechanism, if it is understood."""
+"""`faultline meta SLUG`: run an incident's metamorphic tests."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def command(
 ) -> int:
     """Run an incident's metamorphic tests.
 
-    Each test is a variation of the incident whose verdict follows from the root cause. The actual verdict is compared with the
-    expected one.
+    Each test is a variation of the incident whose verdict follows from the root cause. The actual verdict is compared
+    with the expected one.
     """
     from scenarios.card.model import choose
     from scenarios.catalog import load
@@ -42,7 +42,7 @@ def command(
         for wanted in incident.play.METAMORPHIC
     ]
     toggles = {wanted.name: choose(card, wanted.base, settings) for wanted, settings in cases_of}
-    # Where nothing at all can be done on these servers, the incident's own run says why.
+    # If no case can run on these servers, probing for the broken variant below reports the reason.
     left_out = {name: why for name, chosen in toggles.items() if (why := why_unusable(card, chosen, given))}
     possible = [chosen for name, chosen in toggles.items() if name not in left_out]
     run_here = partial(run_one if scale is not None else run_stretched, incident, runs=kept)

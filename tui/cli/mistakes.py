@@ -1,4 +1,4 @@
-"""`--break '?'`: the known mistakes of the protocols, what each does, and how to see it."""
+"""`--break '?'`: lists the injectable protocol bugs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LIST = "?"
 
 
 def listed(live: bool) -> str:
-    """Each with what it does below. `live`: in a running lab there is something to do; the simulator finds them all by itself."""
+    """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
     lines = []
     for name, mistake in sorted(MISTAKES.items()):
         how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
@@ -27,7 +27,7 @@ def listed(live: bool) -> str:
 
 
 def list_if_asked(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
-    """The callback of an option that takes mistakes."""
+    """Handle `--break`: print the list of bugs and exit if a value is "?", or else return the values."""
     if LIST in (names := tuple(names)):
         click.echo(as_typed(listed(live=ctx.info_name == "live")))
         ctx.exit(0)

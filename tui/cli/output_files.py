@@ -7,19 +7,20 @@ from pathlib import Path
 
 
 def put_in_place(path: Path, data: bytes) -> None:
-    """Replace a file atomically, so that a failed write keeps the previous content. Pipes, devices and symbolic links are preserved."""
+    """Replace a file atomically, so that a failed write keeps the previous content.
+
+    Pipes, devices and symbolic links are preserved.
+    """
     try:
-        if path.exists() and (
-            not path.is_file() or path.parent == Path("/dev")
-        ):  # /dev/stdout may lead to a file that others write to
+        # /dev/stdout may resolve to a regular file that other processes write to.
+        if path.exists() and (not path.is_file() or path.parent == Path("/dev")):
             with path.open("ab") as stream:
                 stream.write(data)
         else:
             _replace(path.resolve(), data)
     except OSError as error:
-        raise OSError(
-            error.errno, error.strerror, str(path)
-        ) from error  # report the requested name, not the temporary one
+        # Report the requested name, not the temporary one.
+        raise OSError(error.errno, error.strerror, str(path)) from error
 
 
 def _replace(target: Path, data: bytes) -> None:

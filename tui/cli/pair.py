@@ -1,4 +1,4 @@
-"""`faultline pair SLUG`: broken and canonical, the same faults, the same workload, the same seed."""
+"""`faultline pair SLUG`: run an incident's broken and fixed variants with the same faults, workload and seed."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def command(
 
 
 def _differences(card: Card, outcomes: list[Outcome]) -> Differences | None:
-    """From the records of two runs that were judged. The verdicts stand without it."""
+    """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
     from scenarios.drill.effects import least_cure
     from scenarios.watch.differences import differences
     from scenarios.watch.fold import fold_all
@@ -92,6 +92,6 @@ def _differences(card: Card, outcomes: list[Outcome]) -> Differences | None:
         broken, canonical = (
             fold_all(RunView(outcome=outcome), told_of(card, Path(outcome.run_dir))) for outcome in outcomes
         )
-    except FaultlineError:  # somebody has removed a run directory meanwhile
+    except FaultlineError:  # a run directory has been removed
         return None
     return differences(broken, canonical, least_cure(card.scenario.slug, progress))

@@ -1,4 +1,4 @@
-"""Where this user's own files are: runs, what the dashboard keeps, and the settings."""
+"""Locates the user's state and configuration files."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 
 def runs_home() -> Path:
-    """With this user's other state; beside the labs' run directories where a home is missing or cannot be written."""
+    """Return the directory for incident runs. Without a writable home, use one next to the labs' run directories."""
     from cluster.processes.rundir import base_dir
 
     home = _state_path()
@@ -17,47 +17,47 @@ def runs_home() -> Path:
 
 
 def state_home() -> Path | None:
-    """Where the dashboard keeps its own files; None where a home is missing or cannot be written."""
+    """Return the user's state directory, or None if it is unavailable or not writable."""
     home = _state_path()
     return home if home is not None and _writable(home) else None
 
 
 def drills_home() -> Path | None:
-    """Where the drills of this user are kept."""
+    """Return the directory of saved drills."""
     home = state_home()
     return home / "drills" if home is not None else None
 
 
 def effects_home() -> Path | None:
-    """Where it is kept what each mitigation alone came to here."""
+    """Return the directory of the mitigation effects measured by `matrix --save`."""
     home = state_home()
     return home / "effects" if home is not None else None
 
 
 def config_file() -> Path | None:
-    """None for a user without a home; nobody makes it but its user."""
+    """Return the path of the configuration file, which faultline never creates, or None without a home directory."""
     import platformdirs
 
     from tui.shell.config import FILE_NAME
 
-    folder = _own(platformdirs.user_config_path)
+    folder = _user_dir(platformdirs.user_config_path)
     return folder / FILE_NAME if folder is not None else None
 
 
 def _state_path() -> Path | None:
     import platformdirs
 
-    return _own(platformdirs.user_state_path)
+    return _user_dir(platformdirs.user_state_path)
 
 
-def _own(folder_of: Callable[[str], Path]) -> Path | None:
+def _user_dir(folder_of: Callable[[str], Path]) -> Path | None:
     from cluster.processes.rundir import is_text
 
     try:
         path = folder_of("faultline")
-    except RuntimeError:  # a user without HOME and without a name: in a container, say
+    except RuntimeError:  # no HOME and no passwd entry, as in some containers
         return None
-    # Older versions of platformdirs say that such a user's home is a folder `~`.
+    # In that case, older versions of platformdirs return a relative path that starts with `~`.
     return path if path.is_absolute() and is_text(path) else None
 
 

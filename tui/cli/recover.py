@@ -1,4 +1,4 @@
-"""`faultline recover DIR`: a new cluster from one survivor's directory."""
+"""`faultline recover DIR`: build a new cluster from the data directory of one surviving node."""
 
 from __future__ import annotations
 
@@ -34,7 +34,8 @@ from tui.cli.typed_commands import as_typed
 def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_json: bool) -> int:
     """Rebuild a cluster from one node's data after permanent quorum loss.
 
-    Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be recovered.
+    Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be
+    recovered.
     """
     from cluster.node.recovery import recover
     from cluster.supervisor.data import remember
@@ -48,7 +49,8 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
         return 0
     torn = f"; discarded {done.cut_bytes} bytes of a torn write" if done.cut_bytes else ""
     print(
-        f"Recovered up to entry {done.index} of term {done.term} (keys: {done.keys}, log entries replayed: {done.entries}){torn}"
+        f"Recovered up to entry {done.index} of term {done.term} "
+        f"(keys: {done.keys}, log entries replayed: {done.entries}){torn}"
     )
     for line in left_out(done.damage, done.index, done.last_seen):
         print(line)

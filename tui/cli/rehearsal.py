@@ -1,6 +1,7 @@
-"""A rehearsal: each pair as the stage runs it, up beforehand and begun at a word, with nobody looking on.
+"""Rehearses a demo without the UI. As in the demo, each run is prepared in advance and started on a cue.
 
-Law 1: what is measured is what a room would wait for: until the first side is up, and from its verdict until the second one is.
+A rehearsal measures the audience's waits: until the broken run is ready, and from its verdict until the fixed run is
+ready.
 """
 
 from __future__ import annotations
@@ -20,11 +21,17 @@ from tui.modes.demo.panes.impact import recorded
 from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import SIDES, IncidentView
 
-SLOW_S = 10.0  # a question to the room takes longer than that
+SLOW_S = 10.0  # a longer wait is worth filling with a question to the audience
 
 
 class RehearsalResult(msgspec.Struct, frozen=True):
-    """`up_s`: until the broken side could begin; `between_s`: from its verdict until the canonical one could. `why`: what went wrong."""
+    """The result of rehearsing one incident.
+
+    Attributes:
+        up_s: The time until the broken run was ready to start.
+        between_s: The time from its verdict until the fixed run was ready.
+        why: What went wrong, or "".
+    """
 
     slug: str
     good: bool
@@ -36,7 +43,7 @@ class RehearsalResult(msgspec.Struct, frozen=True):
 
 
 class Rehearsal:
-    """`await of(slug)` for one after the other, then `await close()`."""
+    """Rehearses incidents one at a time. Call `close` after the last one."""
 
     def __init__(self, runs: Path) -> None:
         self._view_changed = asyncio.Event()
@@ -49,32 +56,32 @@ class Rehearsal:
         await self._runs.close()
 
     async def of(self, slug: str) -> RehearsalResult:
-        await self._runs.end()  # nobody has been told to go yet
+        await self._runs.end()  # discard any run that is still waiting for its cue
         began_s = time.monotonic()
         self._runs.turn_to(slug)
         async with asyncio.TaskGroup() as tasks:
             running = tasks.create_task(self._runs.run(slug, SIDES, waits=True))
             running.add_done_callback(lambda _: self._view_changed.set())
-            await self._until(lambda: self._ready("broken"), running)
+            await self._wait_until(lambda: self._is_ready("broken"), running)
             up_s = time.monotonic() - began_s
             self._runs.go("broken")
-            await self._until(lambda: self._over("broken"), running)
-            judged_s = time.monotonic()
-            await self._until(lambda: self._ready("canonical"), running)
-            between_s = time.monotonic() - judged_s
+            await self._wait_until(lambda: self._is_finished("broken"), running)
+            verdict_s = time.monotonic()
+            await self._wait_until(lambda: self._is_ready("canonical"), running)
+            between_s = time.monotonic() - verdict_s
             self._runs.go("canonical")
         return self._result(slug, up_s, between_s, time.monotonic() - began_s)
 
-    async def _until(self, seen: Callable[[], bool], running: asyncio.Task[None]) -> None:
+    async def _wait_until(self, seen: Callable[[], bool], running: asyncio.Task[None]) -> None:
         while not (seen() or running.done()):
             self._view_changed.clear()
             await self._view_changed.wait()
 
-    def _ready(self, side: str) -> bool:
+    def _is_ready(self, side: str) -> bool:
         run = self._runs.view.runs.get(side)
         return run is not None and (run.phase == "waiting" or run.over) and not self._runs.view.earlier(side)
 
-    def _over(self, side: str) -> bool:
+    def _is_finished(self, side: str) -> bool:
         run = self._runs.view.runs.get(side)
         return run is not None and run.over
 
@@ -98,23 +105,24 @@ def _verdict(outcome: Outcome | None) -> str:
 
 
 def line_of(found: RehearsalResult, runs: Path) -> str:
-    """For whoever speaks: whether it can be shown, and what is shown if it fails again."""
+    """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in found.verdicts.items())
-    said = f"{found.slug:<26} {verdicts}  {found.took_s:.0f} s  {'ready' if found.good else 'NOT READY'}"
+    headline = f"{found.slug:<26} {verdicts}  {found.took_s:.0f} s  {'ready' if found.good else 'NOT READY'}"
     more = [found.why] if found.why else []
     if found.up_s > SLOW_S:
         more.append(f"startup takes {found.up_s:.0f} s: use the time to ask the audience the question")
     if found.between_s > SLOW_S:
         more.append(
-            f"the fixed run is ready {found.between_s:.0f} s after the broken run ends: use the time to discuss the fixes"
+            f"the fixed run is ready {found.between_s:.0f} s after the broken run ends: "
+            "use the time to discuss the fixes"
         )
     if not found.good:
         more.append(instead(runs, found.slug))
-    return "\n".join([said, *(f"{'':<26} {text}" for text in more)])
+    return "\n".join([headline, *(f"{'':<26} {text}" for text in more)])
 
 
 def instead(runs: Path, slug: str) -> str:
-    """What whoever speaks can count on."""
+    """Describe what the demo will show if the incident fails again."""
     kept = last_good_pair(runs, slug)
     if kept is None:
         return "no recorded pair to fall back on: rehearse again, or skip this incident"

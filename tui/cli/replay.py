@@ -1,4 +1,4 @@
-"""`faultline replay FILE`: a recording behind the same dashboard; a repro, played once more; or the directory of an incident's run."""
+"""`faultline replay FILE`: open a recording, a repro or an incident's run directory in the dashboard."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
     from tui.state import StatusText, UiState
 
     if lines or only_lines():
-        return _tell_in_sentences(file)
+        return _print_as_text(file)
     playback = opened(file)
     need_terminal()
     if playback.note:
@@ -66,8 +66,8 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
     return show(playback, playback.initial, ui, theme)
 
 
-def _tell_in_sentences(file: str) -> int:
-    """What a seat with `live --lines` would have heard, each sentence with its time."""
+def _print_as_text(file: str) -> int:
+    """Print the recording as the announcements of `live --lines`, each with its time."""
     from cluster.telemetry.fold import fold
     from cluster.telemetry.view import EMPTY
     from cluster.text.plaintext import seen
@@ -89,7 +89,7 @@ def _tell_in_sentences(file: str) -> int:
 
 
 def _list_chapters(file: str, as_json: bool) -> int:
-    """A line each, as the line of time in the dashboard counts them."""
+    """Print the chapters, numbered as on the dashboard's timeline."""
     from tui.cli.incident import put
     from tui.widgets.drawing.spans import clock
 
@@ -116,18 +116,18 @@ def _list_chapters(file: str, as_json: bool) -> int:
 
 
 def opened(file: str) -> Playback:
-    """A recording as it is; a repro (JSON) as the recording of its run. Raises `UsageError` for a file that is neither."""
+    """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
     from cluster.session.recorded import MARK
     from cluster.sim.repro import REPRO_BYTES_MAX, read
     from tui.cli.repro_files import open_as_recording
 
     data = b"" if starts_with(file, MARK) else read_input(file, REPRO_BYTES_MAX)
-    return Playback(open_as_recording(read(data, file), file)) if _is_object(data) else Playback.open(file)
+    return Playback(open_as_recording(read(data, file), file)) if _looks_like_json_object(data) else Playback.open(file)
 
 
-def _is_object(data: bytes) -> bool:
-    """Whether it is JSON as far as one can see, however it was saved."""
+def _looks_like_json_object(data: bytes) -> bool:
+    """Return whether the data looks like a JSON object, in any supported text encoding."""
     try:
         return text_of(data).lstrip().startswith("{")
     except NotText:

@@ -31,7 +31,8 @@ def describe_divergence(repro: Repro) -> str:
     if repro.simulator_revision == SIMULATOR_REVISION:
         return "the simulator or the protocol code changed since this repro was saved, so the run differs"
     saved = f"revision {repro.simulator_revision}" if repro.simulator_revision else "an earlier release"
-    return f"the simulator changed since this repro was saved ({saved}, now revision {SIMULATOR_REVISION}), so the run differs"
+    revisions = f"{saved}, now revision {SIMULATOR_REVISION}"
+    return f"the simulator changed since this repro was saved ({revisions}), so the run differs"
 
 
 def has_usable_recording(repro: Repro) -> bool:

@@ -1,4 +1,4 @@
-"""`faultline run SLUG`: one run of an incident, judged."""
+"""`faultline run SLUG`: run one variant of an incident and report its verdict."""
 
 from __future__ import annotations
 
@@ -67,48 +67,47 @@ def command(
     from scenarios.run.runner import RunOptions, run
     from scenarios.verdict.report import words_of_run
 
-    _check_audience(watch=watch, lines=lines, as_json=as_json, without=without)
+    _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)
     incident = load(slug)
     if exact:
         if scale not in (None, 1.0):
             raise UsageError("--exact cannot be combined with --scale")
         scale = incident.card.scenario.exact_scale
         if not as_json:
-            progress(
-                f"{slug}: with the original timing, the run takes up to {incident.card.scenario.duration_s * scale:.0f} s"
-            )
-    toggles = choose(incident.card, variant, settings)  # what is wrong is said before anything else is
-    # At the dashboard the other variant may be run, too.
+            duration_s = incident.card.scenario.duration_s * scale
+            progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")
+    toggles = choose(incident.card, variant, settings)  # reject invalid settings first
+    # The dashboard can also run the other variant.
     runs_of = [toggles, *map(incident.card.toggles, ("broken", "canonical"))] if watch else [toggles]
     try:
         urls, scale = read_backends(backends, incident.card, runs_of, scale)
     except EnvironmentFailed as failed:
         if not as_json:
             raise
-        # Who asked for a document gets one, with the same fields, also of a run that could not begin.
+        # With --json, a run that could not start still prints a report with the usual fields.
         put(not_begun(slug, variant, toggles, seed or 0, scale or 1.0, str(failed)), str, as_json=True)
         return exit_code("ERROR")
-    asked = RunOptions(variant, settings, seed, scale, urls, without)
-    for unused in asked.backends.keys() - needed_backends(incident.card.backend, toggles).keys():
+    options = RunOptions(variant, settings, seed, scale, urls, without)
+    for unused in options.backends.keys() - needed_backends(incident.card.backend, toggles).keys():
         progress(f"{slug}: --backend {unused} is not used with these settings")
     if watch:
         from tui.cli.watch import watch_run
 
-        return watch_run(slug, asked, runs_dir(runs), theme=theme, ascii_only=ascii_only)
+        return watch_run(slug, options, runs_dir(runs), theme=theme, ascii_only=ascii_only)
     if lines:
         from tui.cli.run_lines import run_by_ear
 
-        return run_by_ear(slug, asked, runs_dir(runs))
+        return run_by_ear(slug, options, runs_dir(runs))
     if not as_json:
         progress(f"{slug}: {variant_name(variant)} …")
-    outcome = run(incident, asked, runs_dir(runs))
+    outcome = run(incident, options, runs_dir(runs))
     put(outcome, lambda: wrap_report(words_of_run(outcome)), as_json=as_json)
     if as_json:
         tell_exits([outcome])
     return exit_code(outcome.verdict)
 
 
-def _check_audience(*, watch: bool, lines: bool, as_json: bool, without: tuple[str, ...]) -> None:
+def _check_output_options(*, watch: bool, lines: bool, as_json: bool, without: tuple[str, ...]) -> None:
     if watch and as_json:
         raise UsageError("--json cannot be combined with --watch")
     if watch and "workload" in without:

@@ -1,6 +1,7 @@
-"""A run among others, whose verdicts stand whatever becomes of it.
+"""Runs an incident as one of a series, so that a failing run does not discard the earlier verdicts.
 
-Law 1: what a machine had no time for is not laid to the settings of a run: times are stretched by what it wants as each one begins.
+Unless the user sets a scale, it follows the machine's load at the start of each run, so that an overloaded machine is
+not mistaken for the effect of a setting.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def run_one(incident: Incident, asked: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """As `runner.run`; but for the first, one that cannot begin, or has lost its records, is an ERROR that says why."""
+    """Run an incident. An environment failure is raised for the first run, and is an ERROR outcome for later ones."""
     from scenarios.card.model import choose
     from scenarios.records.outcome import not_begun
     from scenarios.run.runner import run
@@ -29,15 +30,17 @@ def run_one(incident: Incident, asked: RunOptions, runs: Path, *, first: bool) -
     try:
         return run(incident, asked, runs)
     except EnvironmentFailed as failed:
-        if first:  # no verdict is lost with it, and the next would meet the same
+        if first:  # no verdict is lost, and the later runs would fail the same way
             raise
         toggles = choose(incident.card, asked.variant, asked.settings)
         return not_begun(incident.card.slug, asked.variant, toggles, asked.seed or 0, asked.scale, str(failed))
 
 
 def run_stretched(incident: Incident, asked: RunOptions, runs: Path, *, first: bool) -> Outcome:
-    """As `run_one`, where nobody has asked for a scale (law 1): with `asked.scale` or more. Whose time is over before its work is done gets
-    more of it, once."""
+    """Like `run_one`, but raise the scale to what the machine's load requires.
+
+    If the run ends before its workload finishes, retry once with a larger scale.
+    """
     from scenarios.records import Records
 
     slug = incident.card.slug

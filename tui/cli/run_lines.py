@@ -1,7 +1,4 @@
-"""`faultline run SLUG --lines`: a run of an incident by ear or in braille, told while it goes on.
-
-Law 1: a sentence is said when something else is true than before: a fault lands or ends, the window opens, the verdict is there.
-"""
+"""`faultline run SLUG --lines`: report an incident run as plain text, for screen readers and braille displays."""
 
 from __future__ import annotations
 
@@ -19,36 +16,36 @@ from tui.modes.lab.panes.plain_text import plain
 
 
 class RunAnnouncer:
-    """`changed(view)` after every change of what is known."""
+    """Prints a sentence when a run changes phase, a fault starts or ends, or the vulnerable window opens or closes."""
 
     def __init__(self, side: str) -> None:
         self._side = side
-        self._facts_told: tuple[object, ...] = ()
+        self._announced_state: tuple[object, ...] = ()
 
     def changed(self, view: IncidentView) -> None:
         run = view.runs.get(self._side)
         if run is None or self._side not in view.going or run.opened is None:
             return
-        scene = _facts_told(run)
-        if scene != self._facts_told:
-            self._facts_told = scene
+        state = _announced_state(run)
+        if state != self._announced_state:
+            self._announced_state = state
             text, _ = going(view, self._side, run, at_onset=True)
             say(plain(text))
 
 
-def _facts_told(run: RunView) -> tuple[object, ...]:
+def _announced_state(run: RunView) -> tuple[object, ...]:
     return run.phase, bool(run.went_ns), tuple(bool(fault.ended_ns) for fault in run.faults), is_open(run)
 
 
 def run_by_ear(slug: str, asked: RunOptions, runs: Path) -> int:
-    """One run, judged; returns the exit code of its verdict."""
+    """Run an incident with live announcements, and return the exit code of its verdict."""
     return asyncio.run(_run(slug, asked, runs))
 
 
 async def _run(slug: str, asked: RunOptions, runs: Path) -> int:
-    told = RunAnnouncer(asked.variant)
+    announcer = RunAnnouncer(asked.variant)
     incident_runs = IncidentRuns(
-        runs, told.changed, lambda text, bad: say(plain(text)), Settings(asked.seed, asked.scale, asked.backends)
+        runs, announcer.changed, lambda text, bad: say(plain(text)), Settings(asked.seed, asked.scale, asked.backends)
     )
     try:
         await incident_runs.look(slug)

@@ -1,4 +1,4 @@
-"""`faultline screenshots`: remakes the pictures from recorded runs of a real cluster."""
+"""`faultline screenshots`: regenerate the screenshots from runs of a real cluster."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from tui.tools.screenshots.catalog import (
     Shot,
 )
 
-# Who stands for election first is chance: a stale leader beside a new one is there in most runs, not in all.
+# Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
 TAKES = 4
 DRILL_BATCHES = 24
 NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DEBUG_SHOT.name, FILM.name)
@@ -65,24 +65,24 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
         for run in RUNS:
             taken = [shot for shot in shots if shot.run == run.name]
             if taken:
-                _photograph(run, taken, folder / f"{run.name}.flt", Path(out))
+                _capture_lab(run, taken, folder / f"{run.name}.flt", Path(out))
         for act in INCIDENT_SHOTS:
             if not chosen or act.name in chosen:
-                _photograph_incident(act, folder / "runs", Path(out))
+                _capture_incident(act, folder / "runs", Path(out))
         if not chosen or DRILL_SHOT.name in chosen:
-            asyncio.run(_photograph_drill(folder / "drill", Path(out)))
+            asyncio.run(_capture_drill(folder / "drill", Path(out)))
     if not chosen or DEBUG_SHOT.name in chosen:
-        asyncio.run(_photograph_debugger(Path(out)))
+        asyncio.run(_capture_debugger(Path(out)))
     if not chosen or FILM.name in chosen:
-        _film(Path(out))
+        _record_animation(Path(out))
     return GOOD
 
 
-def _say(text: str) -> None:
+def _print_progress(text: str) -> None:
     print(f"faultline: {text}", file=sys.stderr)
 
 
-def _photograph(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
+def _capture_lab(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
     from tui.tools.screenshots.capture import picture_of_dashboard
     from tui.tools.screenshots.svg import write
 
@@ -91,24 +91,24 @@ def _photograph(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
         write(
             asyncio.run(picture_of_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name
         )
-        _say(f"{out / shot.name}.svg and .png")
+        _print_progress(f"{out / shot.name}.svg and .png")
 
 
-def _photograph_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
+def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
     from tui.tools.screenshots.capture import picture_of_dashboard
     from tui.tools.screenshots.svg import write
 
-    view = asyncio.run(_judged_pair(shot, runs))
+    view = asyncio.run(_load_or_run_pair(shot, runs))
     ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
     write(
         asyncio.run(picture_of_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
         out / shot.name,
     )
-    _say(f"{out / shot.name}.svg and .png")
+    _print_progress(f"{out / shot.name}.svg and .png")
 
 
-async def _photograph_drill(runs: Path, out: Path) -> None:
+async def _capture_drill(runs: Path, out: Path) -> None:
     from scenarios.drill.kinds import card_of
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import picture_of_dashboard
@@ -128,7 +128,7 @@ async def _photograph_drill(runs: Path, out: Path) -> None:
         blind=True,
     )
     drill = DrillRun(options)
-    _say(f"running a drill of {shot.slug} until it pages")
+    _print_progress(f"running a drill of {shot.slug} until it pages")
     picture = None
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(drill.play())
@@ -141,10 +141,10 @@ async def _photograph_drill(runs: Path, out: Path) -> None:
     if picture is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")
     write(picture.svg, shot.size[0], out / shot.name)
-    _say(f"{out / shot.name}.svg and .png")
+    _print_progress(f"{out / shot.name}.svg and .png")
 
 
-async def _photograph_debugger(out: Path) -> None:
+async def _capture_debugger(out: Path) -> None:
     from cluster.sim.debugger import Debugger
     from cluster.sim.setup import Setup
     from tui.modes.debugger.run import DebugRun
@@ -157,20 +157,20 @@ async def _photograph_debugger(out: Path) -> None:
     await run.play()
     picture = await picture_of_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
     write(picture.svg, shot.size[0], out / shot.name)
-    _say(f"{out / shot.name}.svg and .png")
+    _print_progress(f"{out / shot.name}.svg and .png")
 
 
-async def _judged_pair(shot: IncidentShot, runs: Path) -> IncidentView:
-    """Both sides: those that are there, or a pair that is run now. A picture of anything but FAIL and PASS would show nothing."""
+async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
+    """Load a saved pair of runs, or run a new one. Raise `EnvironmentFailed` unless the verdicts are FAIL and PASS."""
     from tui.modes.incidents.runs import IncidentRuns, Settings
 
     incident_runs = IncidentRuns(
-        runs, lambda view: None, lambda text, bad: _say(text), Settings(seed=shot.seed, scale=1.0)
+        runs, lambda view: None, lambda text, bad: _print_progress(text), Settings(seed=shot.seed, scale=1.0)
     )
     await incident_runs.load()
     await incident_runs.look(shot.slug)
     if incident_runs.view.runs.keys() != set(SIDES):
-        _say(f"running {shot.slug}, broken and fixed")
+        _print_progress(f"running {shot.slug}, broken and fixed")
         await incident_runs.run(shot.slug, SIDES)
     verdicts = [
         one.outcome.verdict if one.outcome is not None else ""
@@ -184,30 +184,30 @@ async def _judged_pair(shot: IncidentShot, runs: Path) -> IncidentView:
 
 
 def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, ClusterView]:
-    """Shot -> view: from the recording that is there, or from a new one, taken again when luck would have it so."""
-    left = 1 if path.exists() else TAKES
+    """Return the view for each shot. Use the existing recording, or record up to `TAKES` times to get them all."""
+    attempts_left = 1 if path.exists() else TAKES
     while True:
         if not path.exists():
             _record(run, path)
         views = _views(path, shots)
-        left = left - 1
+        attempts_left = attempts_left - 1
         missing = ", ".join(shot.name for shot in shots if shot.name not in views)
         if not missing:
             return views
-        if not left:
+        if not attempts_left:
             raise EnvironmentFailed(
                 f"run {run.name} never reached the state needed for {missing} ({path}): record it again"
             )
-        _say(f"the run did not reach the state needed for {missing}; recording again")
+        _print_progress(f"the run did not reach the state needed for {missing}; recording again")
         path.unlink()
 
 
 def _record(run: Run, path: Path) -> None:
     from tui.cli.headless import run_headless
 
-    _say(f"recording {run.name}: {run.nodes} nodes for {run.seconds} s")
+    _print_progress(f"recording {run.name}: {run.nodes} nodes for {run.seconds} s")
     report = io.StringIO()
-    # What did not come to its end must not be taken for a recording later.
+    # Record into a temporary directory, so that an unfinished recording is never reused.
     with (
         tempfile.TemporaryDirectory(prefix=".unfinished-", dir=path.parent) as folder,
         contextlib.redirect_stdout(report),
@@ -221,7 +221,7 @@ def _record(run: Run, path: Path) -> None:
 
 
 def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
-    """Shot -> the view at its moment; those whose moment never came are left out."""
+    """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
     from cluster.session.playback import Recording
     from tui.tools.screenshots.moments import view_when
 
@@ -232,10 +232,10 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
     return {name: view for name, view in views.items() if view is not None}
 
 
-def _film(out: Path) -> None:
+def _record_animation(out: Path) -> None:
     from tui.tools.screenshots.animation import record, write_gif
 
     path = out / f"{FILM.name}.gif"
-    _say(f"recording {FILM.name}: {FILM.seconds:.0f} s")
+    _print_progress(f"recording {FILM.name}: {FILM.seconds:.0f} s")
     write_gif(record(FILM.arguments, FILM.size, FILM.acts, FILM.seconds), path)
-    _say(str(path))
+    _print_progress(str(path))

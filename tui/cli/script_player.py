@@ -52,7 +52,7 @@ async def play_once_ready(store: Store, session: Session, script: ScriptTracker)
 
 
 async def play(session: Session, script: ScriptTracker, zero_s: float) -> None:
-    """Submit every line at its time after `zero_s`, by the running loop's clock. Returns when the last line is submitted."""
+    """Submit each line at its time after `zero_s` (event loop time). Return once the last line is submitted."""
     loop = asyncio.get_running_loop()
     for index, line in enumerate(script.lines):
         await asyncio.sleep(max(0.0, zero_s + line.at_us / SECOND - loop.time()))

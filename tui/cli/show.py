@@ -1,4 +1,4 @@
-"""`faultline show SLUG`: an incident as it was reported, its toggles, faults, errata, and the lesson."""
+"""`faultline show SLUG`: print an incident's report, settings, faults, errata and lesson."""
 
 from __future__ import annotations
 

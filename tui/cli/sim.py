@@ -1,8 +1,10 @@
-"""`faultline sim`: many seeds of a simulated cluster under faults, judged; or one failing run again.
+"""`faultline sim`: run and check a simulated cluster for many seeds, or replay a failing run.
 
-Law 1: progress goes to standard error; standard output has the report, with `--json` as one document.
-Law 2: 1 a violation was found (replaying a repro: it was found again), 3 nothing was exercised or part could not be judged.
-Law 3: a repro that cannot be written takes nothing away from the report: what was found is told first.
+Invariants:
+- Progress goes to standard error and the report to standard output.
+- Exit code 1 means that a violation was found or reproduced; 3 means that nothing was exercised or that a check was
+  inconclusive.
+- The report is printed in full even if a repro file cannot be written.
 """
 
 from __future__ import annotations
@@ -74,7 +76,7 @@ _COUNTER_LABELS = {
 
 _SEEDS_MAX = 100_000_000
 _PROGRESS_EVERY_S = 2.0
-WORTH_COMPILING_S = 240.0  # of a sweep that is to come: half of it is more than compiling takes
+WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half of it exceeds the compile time
 
 
 @click.command("sim", epilog=EPILOG)
@@ -161,17 +163,19 @@ def command(
 ) -> int:
     """Run a simulated cluster under faults and check its invariants.
 
-    Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is minimized.
+    Each seed is one deterministic run. Failing runs are saved as repro files; the first failure of each check is
+    minimized.
     """
     if repro:
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
-    usual = ("none", 1) if script else ("all", STEPS_DEFAULT)
+    default_faults = "none" if script else "all"
+    default_steps = 1 if script else STEPS_DEFAULT
     known = toggles.mistakes()
     template = Setup(
         seed=0,
         nodes=nodes,
-        steps=usual[1] if steps is None else steps,
-        faults=faults_named(faults or usual[0]),
+        steps=default_steps if steps is None else steps,
+        faults=faults_named(faults or default_faults),
         mistakes=tuple(corrected_spelling(name, known) for name in mistakes),
         calm=calm,
     )
@@ -181,7 +185,7 @@ def command(
     progress = _Progress(seeds[1] - seeds[0] + 1)
     totals = sweep(template, *seeds, _engine(engine, jobs), stop_after=stop_after, progress=progress.show, script=lines)
     progress.end()
-    repros, trouble = _write_repros(totals, Path(out))
+    repros, write_error = _write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
     report = {**document(totals, repros), "exit_code": code}
     print(
@@ -189,8 +193,8 @@ def command(
         if as_json
         else as_typed(summary(report, has_injected_bug=bool(mistakes)))
     )
-    if trouble:
-        complain(trouble, ENVIRONMENT)
+    if write_error:
+        complain(write_error, ENVIRONMENT)
     return complain(reason, code) if reason else code
 
 
@@ -214,7 +218,9 @@ def faults_named(text: str) -> tuple[str, ...]:
     """Parse a list such as "crash,partition", or "all" or "none", into stored fault names."""
     names = (corrected_spelling(part.strip(), (*FAULTS, *FAULT_ALIASES, "all", "none")) for part in text.split(","))
     wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
-    return tuple(FAULTS) if wanted == ("all",) else () if wanted == ("none",) else wanted
+    if wanted == ("all",):
+        return tuple(FAULTS)
+    return () if wanted == ("none",) else wanted
 
 
 def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
@@ -227,7 +233,7 @@ def _exit_status(totals: Totals, seeds: int) -> tuple[int, str]:
 
 
 def _write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
-    """Seed -> its file, and what kept the others from being written."""
+    """Save a repro for each failure. Return the paths by seed, and the error that stopped the saving, or ""."""
     repros: dict[int, str] = {}
     for failure in totals.failures:
         seed = failure.outcome.setup.seed
@@ -241,16 +247,16 @@ def _write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
     return repros, ""
 
 
-# ---- for people -----------------------------------------------------------------------------------------------------
+# ---- text output ----------------------------------------------------------------------------------------------------
 
 
 class _Progress:
-    """One line that is written over on a terminal, and now and then a line elsewhere."""
+    """Shows a sweep's progress: one updating line on a terminal, and an occasional line on other streams."""
 
     def __init__(self, seeds: int) -> None:
         self._seeds = seeds
         self._shown_s = time.monotonic()
-        self._open = False
+        self._line_shown = False
         self._is_terminal = sys.stderr.isatty()
         self._advised = native.STATE in (native.USED, native.OFF)
 
@@ -263,18 +269,23 @@ class _Progress:
             self._advised = True
             self.end()
             complain(
-                f"about {left_s / 60:.0f} minutes remaining; `faultline compile` takes one minute and halves the time of later sweeps",
+                f"about {left_s / 60:.0f} minutes remaining; "
+                "`faultline compile` takes one minute and halves the time of later sweeps",
                 GOOD,
             )
-        self._shown_s, self._open = now_s, self._is_terminal
+        self._shown_s = now_s
+        self._line_shown = self._is_terminal
         rate = totals.messages / max(totals.wall_s, 1e-9)
-        line = f"{totals.seeds}/{self._seeds} seeds, {totals.steps:,} steps, {rate:,.0f} messages/s, {totals.violating} failing"
+        line = (
+            f"{totals.seeds}/{self._seeds} seeds, {totals.steps:,} steps, "
+            f"{rate:,.0f} messages/s, {totals.violating} failing"
+        )
         sys.stderr.write(f"\r{line}\x1b[K" if self._is_terminal else f"{line}\n")
         sys.stderr.flush()
 
     def end(self) -> None:
-        if self._open:
-            self._open = False
+        if self._line_shown:
+            self._line_shown = False
             sys.stderr.write(os.linesep)
 
 

@@ -1,4 +1,4 @@
-"""`faultline sim --repro`: replay a saved run. If it replays differently, report the stored violation and search for it again."""
+"""`faultline sim --repro`: replay a saved run. If it diverges, report the stored violation and search for it."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ class _Finding(msgspec.Struct, frozen=True):
 
 
 class _Search(msgspec.Struct, frozen=True):
-    """The search for a stored violation. `seed` and `violation` are None if it was not found; `repro` is the newly saved file."""
+    """The result of searching for a stored violation.
+
+    `seed` and `violation` are None if it was not found. `repro` is the path of the newly saved file.
+    """
 
     runs: int
     seed: int | None = None
@@ -42,7 +45,7 @@ class _Search(msgspec.Struct, frozen=True):
 
 
 def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
-    """Replay a repro, print the report and return the exit code. A search tries `seeds` and saves its result in `out`."""
+    """Replay a repro, print the report and return the exit code. A search tries `seeds` and saves to `out`."""
     repro = load_repro(path)
     outcome = try_replay(repro)
     same = is_same_run(repro, outcome)

@@ -1,4 +1,4 @@
-"""What a run was, in words: the headless report for those who did not ask for JSON, and a line when the dashboard is left."""
+"""Text summaries of a lab: the headless report, and the one-line summaries for exit and for `attach`."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ _TIME_ORIGINS = "counted from lab start; script times count from the first leade
 
 
 def farewell(view: ClusterView) -> str:
-    """One line on the lab that was left: how long it ran, what was broken, what the judges say."""
+    """Summarize a lab in one line when the user quits: run time, faults, operations and check results."""
     if view.lab is None:
         return "the lab did not start"
     minutes, seconds = divmod(max(0, view.now_us - view.lab.at_us) // SECOND, 60)
     parts = [
         f"ran {minutes}:{seconds:02}",
-        _number_and_noun(view.faults_total, "fault"),
-        _number_and_noun(view.leader_terms_total, "leader term"),
+        _format_count(view.faults_total, "fault"),
+        _format_count(view.leader_terms_total, "leader term"),
     ]
     if view.ops is not None:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations ok")
@@ -34,30 +34,30 @@ def farewell(view: ClusterView) -> str:
     if view.exits:
         more = f" (and {len(view.exits) - 1} more)" if len(view.exits) > 1 else ""
         parts.append(f"{view.exits[0].process} exited: {view.exits[0].how}{more}")
-    red = [display_check(light.light) for light in view.lights.values() if light.state == "violated"]
-    if red:
-        parts.append(f"VIOLATED: {', '.join(red)}")
+    violated = [display_check(light.light) for light in view.lights.values() if light.state == "violated"]
+    if violated:
+        parts.append(f"VIOLATED: {', '.join(violated)}")
     elif states:
         parts.append("all checks passed" if set(states) == {"ok"} else "some checks inconclusive")
     return " · ".join(parts)
 
 
 def at_a_glance(view: ClusterView) -> str:
-    """A running lab among others: `5 nodes, 4:12, n2 leads, 2 faults, kept`."""
+    """Summarize a running lab for a list: `5 nodes, 4:12, leader n2, 2 faults, kept`."""
     if view.lab is None:
         return "starting"
     minutes, seconds = divmod(max(0, view.heard_us - view.lab.at_us) // SECOND, 60)
     leader = present_leader(view)
     parts = [
-        _number_and_noun(len(view.nodes), "node"),
+        _format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",
         f"leader {leader.node}" if leader is not None else "no leader",
     ]
-    parts.append(_number_and_noun(len(view.faults), "fault") if view.faults else "no faults")
+    parts.append(_format_count(len(view.faults), "fault") if view.faults else "no faults")
     return ", ".join([*parts, *(["frozen"] if view.frozen else []), *(["kept"] if view.kept else [])])
 
 
-def _number_and_noun(number: int, noun: str) -> str:
+def _format_count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
@@ -73,7 +73,7 @@ def spoken_summary(report: dict[str, Any]) -> str:
 
 
 def _heading(report: dict[str, Any]) -> str:
-    size = f"{_number_and_noun(report['nodes'], 'node')}, {_number_and_noun(report['voters'], 'voter')}"
+    size = f"{_format_count(report['nodes'], 'node')}, {_format_count(report['voters'], 'voter')}"
     return f"{size}, profile {report['profile']}, seed {report['seed']}"
 
 
@@ -106,7 +106,8 @@ def _rows(report: dict[str, Any]) -> list[Row]:
 
 def _operations(ops: Mapping[str, int]) -> str:
     in_flight = ops["invoked"] - ops["ok"] - ops["failed"] - ops["unknown"]
-    return f"{ops['ok']} ok, {ops['failed']} failed, {ops['unknown']} unknown, {in_flight} in flight ({ops['invoked']} total)"
+    completed = f"{ops['ok']} ok, {ops['failed']} failed, {ops['unknown']} unknown"
+    return f"{completed}, {in_flight} in flight ({ops['invoked']} total)"
 
 
 def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:
@@ -115,9 +116,8 @@ def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:
 
 
 def _other_command_row(entry: dict[str, Any]) -> Row:
-    return outcome_label(
-        entry["outcome"]
-    ), f"{display_command(entry['text'])} (by {entry['by']} at {entry['at_ms'] / 1000:.1f} s): {entry['detail']}"
+    origin = f"by {entry['by']} at {entry['at_ms'] / 1000:.1f} s"
+    return outcome_label(entry["outcome"]), f"{display_command(entry['text'])} ({origin}): {entry['detail']}"
 
 
 def _ms(value: float | None) -> str:
@@ -139,7 +139,7 @@ def _until(ended_ms: float | None) -> str:
 
 
 def ended(found: dict[str, Any]) -> str:
-    """`n2 ended at 4.2 s: SIGKILL from outside`."""
+    """Describe an unexpected exit: `n2 exited at 4.2 s: SIGKILL from outside`."""
     who = found["process"] if found["process"].startswith("n") else f"client {found['process']}"
     return f"{who} exited at {found['at_ms'] / 1000:.1f} s: {found['how']}"
 
@@ -153,14 +153,16 @@ def _exit(report: Mapping[str, Any]) -> str:
 def _acked(report: dict[str, Any]) -> str:
     if report["acked_lost"] is None:
         return "not counted"
-    return f"{_number_and_noun(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
+    return f"{_format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
 
 
 def _yes_no(value: bool | None, yes: str, no: str) -> str:
-    return "unknown" if value is None else yes if value else no
+    if value is None:
+        return "unknown"
+    return yes if value else no
 
 
 def _invariants(invariants: dict[str, Any], violations: int) -> str:
     unknown = [display_check(name) for name, state in invariants["states"].items() if state == "unknown"]
-    words = f"{_number_and_noun(violations, 'violation')} in {_number_and_noun(invariants['checked'], 'check')}"
+    words = f"{_format_count(violations, 'violation')} in {_format_count(invariants['checked'], 'check')}"
     return words + (f"; unknown: {', '.join(unknown)}" if unknown else "")

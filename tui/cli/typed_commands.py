@@ -1,4 +1,4 @@
-"""Commands in our own words, as they can be typed here: who started `./faultline` in a checkout has no `faultline` on the path."""
+"""Adapts the commands in messages to how faultline was started, such as `./faultline` in a checkout."""
 
 from __future__ import annotations
 
@@ -7,12 +7,15 @@ import re
 import shlex
 import shutil
 
-STARTED_AS = "FAULTLINE_STARTED_AS"  # the start script, as somebody called it
+STARTED_AS = "FAULTLINE_STARTED_AS"  # path by which the launcher script was invoked
 _COMMAND = re.compile(r"(?<![\w./:=-])faultline(?=`| +(--?[a-z]|[a-z]+\b))")
 
 
 def as_typed(text: str) -> str:
-    """The same text. The name of the product stays: a command follows it, an option, or a closing backquote."""
+    """Replace `faultline` in commands with the launcher's path, unless `faultline` is on PATH.
+
+    Only an occurrence followed by a subcommand, an option or a closing backquote counts as a command.
+    """
     name = os.environ.get(STARTED_AS, "")
     if "/" not in name or "faultline" not in text or shutil.which("faultline"):
         return text

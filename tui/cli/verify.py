@@ -1,4 +1,4 @@
-"""`faultline verify RUN_DIR`: the oracle again, over a finished run's files alone."""
+"""`faultline verify RUN_DIR`: rerun the oracle on the records of a finished incident run."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`faultline run SLUG --watch`: the dashboard before a run of an incident, without a lab behind it."""
+"""Shows an incident run in the dashboard, without a lab, for `run --watch` and `replay DIRECTORY`."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def watch_run(slug: str, asked: RunOptions, runs: Path, *, theme: str, ascii_only: bool) -> int:
-    """Until the person leaves. The exit code is that of the runs of this session (`leaving`); 0 where none began."""
+    """Show a run until the user quits. Return the exit code of the runs started here, or 0 if there were none."""
     from tui.cli.dashboard import need_terminal
 
     need_terminal()
@@ -33,7 +33,7 @@ def watch_run(slug: str, asked: RunOptions, runs: Path, *, theme: str, ascii_onl
 
 
 def look_at(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
-    """A finished run, opened from its records. Raises `UsageError` for a directory that is none, before the terminal is taken."""
+    """Open a finished run from its records. Raise `UsageError`, before the UI starts, if it is not a run directory."""
     from scenarios.records import Records, RecordsBroken
     from tui.cli.dashboard import need_terminal
 

@@ -1,7 +1,8 @@
-"""What `run --watch` says when it is left, and its exit code.
+"""The summary and exit code of `run --watch`.
 
-Law 1: only runs that this session started are spoken of; verdicts that lay there before are nobody's answer.
-Law 2: both sides are one pair, and good only if nothing but the variant tells them apart; one side is one run.
+Invariants:
+- Only runs started in this session count; earlier verdicts on disk are ignored.
+- Runs of both variants form a pair, which succeeds only if they differ in nothing but the variant.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from tui.modes.incidents.view import SIDES
 
 
 def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
-    """(lines, exit code). `newest`: (slug, side) -> its newest run of this session; other incidents do not count."""
+    """Return the summary lines and exit code for `slug`. `newest` maps (slug, variant) to the session's latest run."""
     runs = {side: newest[slug, side] for side in SIDES if (slug, side) in newest}
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
     if len(outcomes) == len(SIDES):

@@ -1,9 +1,10 @@
-"""A witness as a picture: one lane per process, time from left to right, and a line of words per operation.
+"""Draws a linearizability witness as text: one lane per process, followed by a table of the operations.
 
-Law 1: nothing is wider than `width` characters, whatever the history's names and values are.
-Law 2: the picture shows order, not distance: every invocation and return that matters has a column of its own while there is room.
-Law 3: a value is never cut short, which would make another value of it: what has no room in a lane stands in the words below, on as
-many lines as it needs. Of a very long one the middle is left out, and it is said how much that is.
+Invariants:
+- No line exceeds `width`, whatever names and values the history has.
+- The horizontal axis shows order, not duration. Each invocation and return gets its own column if there is room.
+- A value is never silently truncated, because it would look like another value. One that does not fit in its lane
+  appears in the table, wrapped. A very long one has its middle replaced by a count of the omitted characters.
 """
 
 from __future__ import annotations
@@ -20,18 +21,18 @@ OPERATIONS_MAX = 24
 VALUE_MAX = 600
 _LETTERS = "abcdefghijklmnopqrstuvwxyz"
 _NAME_MAX = 20
-# An operation in a lane is at least as wide: ├a┤.
-_LEAST = 2
+# Minimum distance between columns, enough for ├a┤.
+_COLUMN_GAP_MIN = 2
 _UNITS_NS = ((1_000_000, "ms"), (1_000, "µs"), (1, "ns"))
 
 
 def picture(witness: Witness, width: int = WIDTH) -> list[str]:
-    """Lanes, then words. Of a witness that is too large the last operations are shown, and it is said."""
+    """Return the lanes and the operation table. A large witness shows only its last operations, with a note."""
     shown = witness.shown[-OPERATIONS_MAX:]
-    untold = len(witness.shown) - len(shown)
+    omitted = len(witness.shown) - len(shown)
     lines = [*_lanes(shown, width), "", *_operation_rows(shown, width)]
-    if untold:
-        lines += wrapped(f"({untold} earlier operations omitted; see --json)", width)
+    if omitted:
+        lines += wrapped(f"({omitted} earlier operations omitted; see --json)", width)
     return lines
 
 
@@ -40,7 +41,7 @@ def picture(witness: Witness, width: int = WIDTH) -> list[str]:
 
 def _lanes(shown: Sequence[Shown], width: int) -> list[str]:
     processes = list(dict.fromkeys(entry.operation.process for entry in shown))
-    names = {process: _short(f"process {process}") for process in processes}
+    names = {process: _shorten_name(f"process {process}") for process in processes}
     margin = max(map(len, names.values())) + 2
     if len(processes) > LANES_MAX:
         return []
@@ -56,14 +57,17 @@ def _lanes(shown: Sequence[Shown], width: int) -> list[str]:
     return lines
 
 
-def _short(name: str) -> str:
-    """A name for the margin; the words below have it whole."""
+def _shorten_name(name: str) -> str:
+    """Shorten a process name for the margin. The table shows it in full."""
     half = _NAME_MAX // 2
     return name if len(name) <= _NAME_MAX else f"{name[:half]}…{name[1 - half :]}"
 
 
 def _shorten_labels(shown: Sequence[Shown], labels: list[str], room: int) -> tuple[list[str], dict[int, int], int]:
-    """Labels, the longest of them cut down to their letter until all fit; place in the history -> column; and the last column."""
+    """Reduce the longest labels to their letters until the lanes fit in `room`.
+
+    Return the labels, the column of each history position, and the last column.
+    """
     while True:
         columns, end = _columns(shown, labels)
         if end < room:
@@ -76,12 +80,12 @@ def _shorten_labels(shown: Sequence[Shown], labels: list[str], room: int) -> tup
 
 
 def _columns(shown: Sequence[Shown], labels: Sequence[str]) -> tuple[dict[int, int], int]:
-    """Every place as far to the left as the labels before it allow; and where what is open ends."""
+    """Assign each history position the leftmost column that the labels allow. Also return the last column."""
     columns: dict[int, int] = {}
-    last = -_LEAST
+    last = -_COLUMN_GAP_MIN
     for place in sorted({entry.begun for entry in shown} | {entry.ended for entry in shown if entry.ended is not None}):
         needed = [columns[e.begun] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.ended == place]
-        last = columns[place] = max(last + _LEAST, *needed, 0)
+        last = columns[place] = max(last + _COLUMN_GAP_MIN, *needed, 0)
     open_ = [columns[e.begun] + len(label) + 1 for e, label in zip(shown, labels, strict=True) if e.ended is None]
     return columns, max(last, *open_, 0)
 
@@ -99,7 +103,7 @@ def _draw(lane: list[str], entry: Shown, label: str, columns: dict[int, int]) ->
         lane[left] = label.split()[0]
 
 
-# ---- words ----------------------------------------------------------------------------------------------------------
+# ---- operation table ------------------------------------------------------------------------------------------------
 
 
 def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
@@ -115,8 +119,8 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
     for letter, entry in zip(_LETTERS, shown, strict=False):
         operation = entry.operation
         who = f"process {operation.process}" + (f" at {operation.node}" if operation.node else "")
-        rows.append((letter, did(entry), who, _time_from_to(entry, since_ns, *unit), f"line {operation.line}"))
-    # What is long has a line of its own, and makes no column wide.
+        rows.append((letter, did(entry), who, _format_interval(entry, since_ns, *unit), f"line {operation.line}"))
+    # Overlong rows are wrapped separately and do not affect the column widths.
     narrow = [row for row in rows if len("  ".join(row)) + 2 <= width] or rows
     widths = [max(len(row[column]) for row in narrow) for column in range(5)]
     if sum(widths) + 2 * len(widths) > width:
@@ -131,10 +135,8 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
         else:
             lines.append(line)
         if entry.could_see is not None:
-            lines += _indented(
-                f"{'could have swapped' if entry.operation.f == 'cas' else 'valid results:'} {either(entry.could_see, entry.more)}",
-                width,
-            )
+            label = "could have swapped" if entry.operation.f == "cas" else "valid results:"
+            lines += _indented(f"{label} {either(entry.could_see, entry.more)}", width)
     return lines
 
 
@@ -144,7 +146,7 @@ def _indented(text: str, width: int, mark: str = "") -> list[str]:
 
 
 def did(entry: Shown) -> str:
-    """`cas 1 → 2`, `write 3 failed`: what was done, in words."""
+    """Describe an operation, such as `cas 1 → 2` or `write 3 failed`."""
     operation = entry.operation
     what = value_in_words(operation.value)
     if operation.f == "cas":
@@ -156,7 +158,7 @@ def did(entry: Shown) -> str:
 
 
 def value_in_words(value: State) -> str:
-    """As written, or `nil` (Law 3)."""
+    """Format a value, or `nil` for None. Elide the middle of a very long value."""
     if value is None:
         return "nil"
     left_out = len(value) - VALUE_MAX
@@ -165,8 +167,8 @@ def value_in_words(value: State) -> str:
     return f"{value[: VALUE_MAX // 2]} …({left_out:,} characters omitted; see --json)… {value[-VALUE_MAX // 2 :]}"
 
 
-def _time_from_to(entry: Shown, since_ns: int, size: int, unit: str) -> str:
-    """From invocation to return, after the first invocation shown."""
+def _format_interval(entry: Shown, since_ns: int, size: int, unit: str) -> str:
+    """Format an operation's invocation and return times, relative to `since_ns`."""
     operation = entry.operation
     ended = "unknown" if operation.outcome == "info" else "open"
     if entry.ended is not None:
@@ -177,7 +179,7 @@ def _time_from_to(entry: Shown, since_ns: int, size: int, unit: str) -> str:
 
 
 def either(values: Iterable[State], more: bool = False) -> str:
-    """Values in words: `1, 2 or nil`; `more`: there are others."""
+    """Format values as `1, 2 or nil`. With `more`, end the list with "others"."""
     words = [value_in_words(value) for value in values]
     if not words:
         return "none"
@@ -187,5 +189,5 @@ def either(values: Iterable[State], more: bool = False) -> str:
 
 
 def wrapped(text: str, width: int = WIDTH) -> list[str]:
-    """Lines of at most `width` characters; what has no blanks is broken anywhere."""
+    """Wrap text to `width`, splitting words that are longer than a line."""
     return wrap_words(text, width, split_long=True)
