@@ -12,8 +12,8 @@ from collections.abc import Hashable, Iterable
 from cluster.commands import display_command, verb_at
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.view import ClusterView
+from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone, Event
+from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
 from tui.modes.lab.panes.plain_text import ended, plain
 from tui.modes.lab.panes.recent_events import just_now
@@ -24,6 +24,13 @@ OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.MISSED: "Missed",
     CommandOutcome.FAILED: "Failed",
     CommandOutcome.NEEDLESS: "No effect",
+}
+# Display text for the codes in `FaultEnded.why`, which recordings store. Other codes are shown unchanged.
+_END_REASON_LABELS = {
+    ENDED_WITH_LAB: "lab stopped",
+    ENDED_BY_CRASH: "process killed",
+    "undone": "reverted",
+    "done": "completed",
 }
 
 
@@ -40,6 +47,12 @@ def answers(batch: Iterable[Event], seat: str) -> list[str]:
         elif verb is None or not verb.lasts:
             lines.append(f"Done: {command}{f': {done.answer}' if done.answer else ''}.")
     return [plain(line) for line in lines]
+
+
+def _describe_fault_end(past: PastFault) -> str:
+    reason = _END_REASON_LABELS.get(past.why, past.why)
+    residue = f", {past.residue}" if past.residue else ""
+    return f"Fault {past.fault.id} ended: {reason}{residue}."
 
 
 class Announcer:
@@ -83,10 +96,7 @@ class Announcer:
         )
         lines = [f"Fault {number}: {display_command(fault.text)}." for number, fault in begun]
         self._new_fault_ids += [number for number, _ in begun]
-        lines += [
-            f"Fault {past.fault.id} ended: {past.why}{f', {past.residue}' if past.residue else ''}."
-            for past in finished
-        ]
+        lines += map(_describe_fault_end, finished)
         self._last_fault_id = max([self._last_fault_id, *(number for number, _ in begun)])
         self._last_fault_end_us = max([self._last_fault_end_us, *(past.ended_us for past in finished)])
         return lines

@@ -108,7 +108,8 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
         await session.close()
     for label, text in script_rows(line.document() for line in seat.script.results.snapshot()):
         say(plain_text.plain(f"{label}: {text}"))
-    say(plain_text.plain(f"The lab {farewell(seat.store.view)}."))
+    view = seat.store.view
+    say(plain_text.plain(f"The lab {farewell(view)}." if view.lab is not None else "The lab did not start."))
     if session.run_dir.exists():
         name = session.run_dir.name
         say(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")

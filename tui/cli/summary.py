@@ -152,7 +152,7 @@ def _exit(report: Mapping[str, Any]) -> str:
 
 def _acked(report: dict[str, Any]) -> str:
     if report["acked_lost"] is None:
-        return "not counted"
+        return "not verified"
     return f"{_format_count(report['acked'], 'acknowledged write')}, {report['acked_lost'] or 'none'} lost"
 
 

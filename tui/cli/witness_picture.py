@@ -135,7 +135,7 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
         else:
             lines.append(line)
         if entry.could_see is not None:
-            label = "could have swapped" if entry.operation.f == "cas" else "valid results:"
+            label = "possible current values:" if entry.operation.f == "cas" else "valid results:"
             lines += _indented(f"{label} {either(entry.could_see, entry.more)}", width)
     return lines
 

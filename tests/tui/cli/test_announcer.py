@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND
-from cluster.telemetry.events import CommandDone
+from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone
 from cluster.telemetry.view import ClusterView, PastFault
 from tests.tui import sample_views as views
 from tui.cli.announcer import LATE_US, SETTLED_US, Announcer, answers
@@ -55,6 +56,15 @@ def test_a_fault_is_told_when_it_begins_and_when_it_ends_and_not_repeated_by_the
     assert told[1].lower().startswith(narrator.EFFECT_OF_FAULT["slow"])
     over = replace(begun, faults={}, past_faults=(PastFault(begun.faults[4].fault, begun.now_us, "healed", ""),))
     assert heard(announcer, over, 10 * SECOND)[0] == "Fault 4 ended: healed."
+
+
+@pytest.mark.parametrize(
+    ("code", "text"), [(ENDED_WITH_LAB, "lab stopped"), (ENDED_BY_CRASH, "process killed"), ("undone", "reverted")]
+)
+def test_stored_end_reason_is_announced_with_its_display_text(code: str, text: str) -> None:
+    active = views.build(views.Stage(faults=(views.fault(4, "slow", "slow n1>n2 80ms", ("n1",)),)))
+    ended = replace(active, faults={}, past_faults=(PastFault(active.faults[4].fault, active.now_us, code, ""),))
+    assert f"Fault 4 ended: {text}." in heard(Announcer(), ended, 0)
 
 
 def test_a_world_that_stands_says_so_at_once() -> None:

@@ -22,7 +22,7 @@ def test_what_was_not_measured_is_said_to_be_that() -> None:
     assert words[0] == "3 nodes, 3 voters, profile demo, seed 7"
     assert "ready      not measured, first leader not measured" in words
     assert "leaders    none" in words
-    assert "acked      not counted" in words
+    assert "acked      not verified" in words
     assert "history    unknown" in words
     assert words[-1] == "exit       NOT CLEAN"
 
