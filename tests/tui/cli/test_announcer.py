@@ -1,4 +1,4 @@
-"""Whoever listens is told what changed, once, and nothing while nothing does."""
+"""The announcer reports each change once, and stays silent while nothing changes."""
 
 from __future__ import annotations
 
@@ -16,31 +16,31 @@ PAUSED = views.build(views.Stage(paused=("n3",)))
 
 
 def heard(announcer: Announcer, view: ClusterView, at_us: int) -> list[str]:
-    """What is said of a view that stays for as long as it takes."""
+    """Return the announcements for a view that lasts long enough to settle."""
     return announcer.news(view, at_us) + announcer.news(view, at_us + SETTLED_US)
 
 
-def test_a_change_is_said_once_it_has_settled_and_once_only() -> None:
+def test_change_is_announced_once_after_it_settles() -> None:
     announcer = Announcer()
     assert announcer.news(views.healthy(), 0) == []
     assert announcer.news(views.healthy(), SETTLED_US) == [narrator.sentence(views.healthy())[0]]
     assert announcer.news(views.healthy(), 60 * SECOND) == []
 
 
-def test_what_is_over_within_a_moment_is_not_said() -> None:
+def test_transient_state_is_not_announced() -> None:
     announcer = Announcer()
     heard(announcer, views.healthy(), 0)
     assert announcer.news(PAUSED, 10 * SECOND) == []
     assert heard(announcer, views.healthy(), 10 * SECOND + 100 * MS) == []
 
 
-def test_figures_that_grow_are_no_news() -> None:
+def test_changing_counters_are_not_announced() -> None:
     announcer = Announcer()
     assert heard(announcer, views.build(views.Stage(behind={"n2": 400})), 0) != []
     assert heard(announcer, views.build(views.Stage(behind={"n2": 380})), 10 * SECOND) == []
 
 
-def test_where_all_changes_all_the_time_somebody_says_what_is_true_by_then() -> None:
+def test_flapping_state_is_announced_after_the_maximum_delay() -> None:
     announcer, said = Announcer(), list[str]()
     turns = (PAUSED, views.healthy())
     for turn in range(LATE_US // (100 * MS) + 1):
@@ -48,7 +48,7 @@ def test_where_all_changes_all_the_time_somebody_says_what_is_true_by_then() -> 
     assert len(said) == 1
 
 
-def test_a_fault_is_told_when_it_begins_and_when_it_ends_and_not_repeated_by_the_sentence() -> None:
+def test_fault_start_and_end_are_announced_without_repetition() -> None:
     announcer = Announcer()
     begun = views.build(views.Stage(faults=(views.fault(4, "slow", "slow n1>n2 80ms", ("n1",)),)))
     told = heard(announcer, begun, 0)
@@ -67,20 +67,20 @@ def test_stored_end_reason_is_announced_with_its_display_text(code: str, text: s
     assert f"Fault 4 ended: {text}." in heard(Announcer(), ended, 0)
 
 
-def test_a_world_that_stands_says_so_at_once() -> None:
+def test_freeze_is_announced_immediately() -> None:
     assert Announcer().news(views.frozen_world(), 0)[-1].startswith("The lab is frozen. Leader n3 (term 8)")
 
 
-def test_only_the_own_commands_are_answered() -> None:
+def test_only_own_command_results_are_reported() -> None:
     batch = (
         CommandDone(1, "me", 1, "put a b", True, "written by n3"),
         CommandDone(2, "me", 2, "crash n9", False, "there is no n9"),
-        CommandDone(3, "me", 3, "pause n1 for 2s", True, "fault 1"),  # the announcer tells of it
+        CommandDone(3, "me", 3, "pause n1 for 2s", True, "fault 1"),  # reported as a new fault instead
         CommandDone(4, "you", 1, "heal", True, ""),
     )
     assert answers(batch, "me") == ["Done: put a b: written by n3.", "Rejected: there is no n9."]
 
 
-def test_only_whoever_can_give_commands_is_told_which_one_helps() -> None:
+def test_commands_are_suggested_only_to_operators() -> None:
     assert "restart all" not in heard(Announcer(), views.crashed_follower(), 0)[-1]
     assert "restart all" in heard(Announcer(advises=True), views.crashed_follower(), 0)[-1]

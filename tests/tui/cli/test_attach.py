@@ -1,4 +1,4 @@
-"""`attach` among several labs: each is a line, and a number is enough to sit down."""
+"""`faultline attach` with several running labs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every command rejects unusable input with exit code 2 and one line that names the file, and prints hostile text harmlessly."""
+"""Every command rejects bad input with exit code 2 and one line naming the file, and escapes untrusted text."""
 
 import gzip
 import json

@@ -1,4 +1,4 @@
-"""`faultline check`: verdicts, exit codes, what is printed, and what is refused."""
+"""`faultline check`: verdicts, exit codes, reports and input errors."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from cluster.telemetry.control import RESET, HistoryLine
 from cluster.telemetry.events import Heartbeat
 from tests.cluster.check.objects import Store, text
 from tests.cluster.telemetry.happened import opened
+from tests.marks import exhaustive_except
 from tui.cli import check as check_command
 from tui.cli import run
 
@@ -53,7 +54,7 @@ def test_linearizable(tmp_path: Path, capsys: pytest.CaptureFixture[str], seen: 
     assert "LINEARIZABLE  (9 operations on 1 key, model register" in capsys.readouterr().out
 
 
-def test_not_linearizable_with_a_picture(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_violation_is_reported_with_a_diagram(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, BAD) == 1
     out = capsys.readouterr().out
     assert "NOT LINEARIZABLE" in out
@@ -63,10 +64,14 @@ def test_not_linearizable_with_a_picture(tmp_path: Path, capsys: pytest.CaptureF
     assert max(map(len, out.splitlines()[1:])) <= 80
 
 
-def test_a_time_out_that_was_recorded_as_a_failure_is_asked_about(
+def test_observed_failed_write_suggests_recording_timeouts_as_info(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    history = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:write\t2\n1\t:{kind}\t:write\t2\n0\t:invoke\t:read\tnil\n0\t:ok\t:read\t2\n"
+    history = (
+        "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n"
+        "1\t:invoke\t:write\t2\n1\t:{kind}\t:write\t2\n"
+        "0\t:invoke\t:read\tnil\n0\t:ok\t:read\t2\n"
+    )
     assert check(tmp_path, history.format(kind="fail")) == 1
     out = " ".join(capsys.readouterr().out.split())
     assert "that write was reported as failed (line 3) (`fail` means" in out
@@ -74,7 +79,7 @@ def test_a_time_out_that_was_recorded_as_a_failure_is_asked_about(
     assert check(tmp_path, history.format(kind="info")) == 0
 
 
-def test_the_document(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_json_report(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, BAD, "--json") == 1
     document = json.loads(capsys.readouterr().out)
     assert {name: document[name] for name in ("verdict", "model", "ops", "keys", "violated", "undecided")} == {
@@ -147,7 +152,7 @@ def test_malformed(
     assert captured.out == ""
 
 
-def test_bytes_that_are_no_text(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_encoding_is_rejected(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     path = tmp_path / "history"
     path.write_bytes(b"{:type :invoke}\n\xff")
     assert run(["check", str(path)]) == 2
@@ -163,10 +168,10 @@ LOG = """\
 """
 
 
-def test_a_byte_that_is_no_text_does_harm_in_an_operation_only(
+def test_invalid_byte_in_a_log_matters_only_inside_an_operation(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Other programs' words stand in a log as they were said."""
+    """A log can contain raw output from other programs."""
     path = tmp_path / "jepsen.log"
     for history, code, said in (
         (LOG, 3, "UNKNOWN  (2 operations"),
@@ -185,7 +190,7 @@ def test_a_byte_that_is_no_text_does_harm_in_an_operation_only(
         assert said in out + error
 
 
-def test_as_people_save_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_common_encodings_and_layouts_are_accepted(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     import gzip
 
     path = tmp_path / "history"
@@ -200,7 +205,7 @@ def test_as_people_save_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -
         assert "line 16" in capsys.readouterr().out
 
 
-def test_what_was_passed_over_is_said(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_skipped_records_are_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert check(tmp_path, GOOD) == 0
     assert "skipped: nemesis records (1), lines without an operation (1)" in capsys.readouterr().out.replace("\n", " ")
     assert check(tmp_path, GOOD, "--json") == 0
@@ -210,7 +215,7 @@ def test_what_was_passed_over_is_said(tmp_path: Path, capsys: pytest.CaptureFixt
     }
 
 
-def test_several_histories_and_the_worst_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_several_histories_exit_with_the_most_severe_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     paths = {name: str(tmp_path / name) for name in ("good", "empty", "broken", "bad")}
     for name, history in (("good", GOOD), ("empty", ""), ("broken", "{:type"), ("bad", BAD)):
         Path(paths[name]).write_text(history)
@@ -253,11 +258,14 @@ def test_a_missing_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> N
     assert "cannot read" in capsys.readouterr().err
 
 
-def test_the_picture_of_a_wide_history_fits(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+@pytest.mark.parametrize("operations", exhaustive_except([60, 200], [60]))
+def test_diagram_of_a_wide_history_fits_80_columns(
+    operations: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     import random
 
     records = Store(random.Random(2), "", 0, repeats=0).run(
-        200, 9, key="a key with a rather long name" * 4, unknown=0.0
+        operations, 9, key="a key with a rather long name" * 4, unknown=0.0
     )
     gets = [n for n, r in enumerate(records) if r["type"] == "ok" and r["f"] == "get"]
     records[gets[-1]] = {**records[gets[-1]], "value": "<nowhere>" * 30}
@@ -268,7 +276,7 @@ def test_the_picture_of_a_wide_history_fits(tmp_path: Path, capsys: pytest.Captu
 def test_the_verdict_comes_before_the_explanation(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Looking for the few operations that show it may take a while."""
+    """Building the witness can be slow."""
     said: list[str] = []
     found = check_command.witness
     monkeypatch.setattr(check_command, "witness", lambda *given: said.append(capsys.readouterr().out) or found(*given))
@@ -278,11 +286,11 @@ def test_the_verdict_comes_before_the_explanation(
     assert "cannot be linearized" in capsys.readouterr().out
 
 
-# ---- first values ---------------------------------------------------------------------------------------------------
+# ---- initial values -------------------------------------------------------------------------------------------------
 
 
 def register(*steps: str) -> str:
-    """One operation after the other: `read 0`, `write 5`, `cas [0,1]`."""
+    """Build a history of sequential operations, such as `read 0`, `write 5`, `cas [0,1]`."""
     records = []
     for step in steps:
         f, value = step.split(maxsplit=1)
@@ -310,11 +318,11 @@ def register(*steps: str) -> str:
         (["read [1,2]", "write 5"], ["--initial", "[1, 2]"], 0),
     ],
 )
-def test_a_first_value_is_stated_or_unknown(tmp_path: Path, steps: list[str], initial: list[str], code: int) -> None:
+def test_initial_value_is_given_or_unknown(tmp_path: Path, steps: list[str], initial: list[str], code: int) -> None:
     assert check(tmp_path, register(*steps), *initial) == code
 
 
-def test_a_first_value_that_would_explain_it_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_report_suggests_a_consistent_initial_value(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     history = register('read "a b"', "write 5")
     assert check(tmp_path, history) == 3
     out = " ".join(capsys.readouterr().out.split())
@@ -331,21 +339,23 @@ def test_a_first_value_that_would_explain_it_is_named(tmp_path: Path, capsys: py
     ("value", "said"),
     [("abc", "'\"abc\"'"), ("[1", "[ is never closed"), ("", "found 0"), ("1 2", "found 2")],
 )
-def test_a_first_value_that_is_none(tmp_path: Path, capsys: pytest.CaptureFixture[str], value: str, said: str) -> None:
+def test_invalid_initial_value_is_rejected(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], value: str, said: str
+) -> None:
     assert check(tmp_path, GOOD, "--initial", value) == 2
     assert said in capsys.readouterr().err
 
 
-def test_a_first_value_that_appends_cannot_lengthen(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_initial_value_must_support_append(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     appended = '{"type":"invoke","process":1,"f":"append","key":"k","value":1}'
     assert check(tmp_path, appended, "--initial", "5") == 2
     assert "value 5 is not a list" in capsys.readouterr().err
 
 
-# ---- what a lab writes ----------------------------------------------------------------------------------------------
+# ---- lab recordings --- ----------------------------------------------------------------------------------------------
 
 LINES = [
-    # Heard in the wrong order: the clocks say that the read came after both writes.
+    # Received out of order: by the timestamps, the read came after both writes.
     HistoryLine(2, "invoke", "read", "x", (), 50, "n2"),
     HistoryLine(1, "invoke", "write", "x", ("a",), 10, "n1"),
     HistoryLine(1, "ok", "write", "x", ("a",), 20, "n1"),
@@ -398,8 +408,8 @@ def test_a_compressed_recording_is_named(tmp_path: Path, capsys: pytest.CaptureF
     assert "a compressed recording" in capsys.readouterr().err
 
 
-def test_a_lab_begins_empty_and_so_does_every_key_after_a_reset(tmp_path: Path) -> None:
-    """What nobody wrote is no first value there."""
+def test_recording_starts_empty_and_after_each_reset(tmp_path: Path) -> None:
+    """In a recording, an unwritten value cannot be explained as the initial value."""
     from_nowhere = [
         HistoryLine(1, "invoke", "read", "x", (), 10, "n1"),
         HistoryLine(1, "ok", "read", "x", ("a",), 20, "n1"),
@@ -417,7 +427,7 @@ def test_a_lab_begins_empty_and_so_does_every_key_after_a_reset(tmp_path: Path) 
     assert run(["check", str(history)]) == 1
 
 
-def test_a_recording_with_a_hole_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_recording_with_a_gap_is_rejected(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     recording = tmp_path / "drill.flt"
     journal = Journal(str(recording), [].append)
     journal.write(opened())

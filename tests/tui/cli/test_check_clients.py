@@ -1,4 +1,4 @@
-"""`faultline check` of files that the clients of one run wrote, each its own."""
+"""`faultline check` with one history file per client."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def record(process: str, kind: str, f: str, value: int | None, time: int) -> str
     return json.dumps({"process": process, "type": kind, "f": f, "value": value, "time": time}) + "\n"
 
 
-def test_files_of_one_runs_clients_belong_together(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_per_client_files_must_be_combined(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     writer = (
         record("a", "invoke", "write", 1, 10)
         + record("a", "ok", "write", 1, 20)

@@ -18,7 +18,7 @@ class Terminal(io.StringIO):
 
 
 def told(file: io.StringIO, seconds: float) -> str:
-    """What is written while 100,000 records are read and as many operations, in so many seconds."""
+    """Return the progress output for reading and checking 100,000 records in the given time."""
     clock = count(0, seconds / 21)
     progress = Progress("drill", file, lambda: next(clock))
     entries: Iterator[HistoryEntry] = iter([HistoryEntry(line=1, kind="ok", process="1", f="read")] * 100_000)
@@ -31,11 +31,11 @@ def told(file: io.StringIO, seconds: float) -> str:
 
 
 @pytest.mark.parametrize("file", [io.StringIO(), Terminal()])
-def test_nothing_is_said_of_a_short_one(file: io.StringIO) -> None:
+def test_short_check_prints_no_progress(file: io.StringIO) -> None:
     assert told(file, 1.5) == ""
 
 
-def test_a_terminal_has_one_line_that_is_gone_in_the_end() -> None:
+def test_terminal_progress_is_one_line_that_is_erased() -> None:
     written = told(Terminal(), 60)
     assert "\n" not in written
     assert "100,000 records read" in written
@@ -43,13 +43,13 @@ def test_a_terminal_has_one_line_that_is_gone_in_the_end() -> None:
     assert written.endswith("\r\x1b[K")
 
 
-def test_elsewhere_lines_are_few() -> None:
+def test_redirected_progress_is_infrequent() -> None:
     lines = told(io.StringIO(), 60).splitlines()
     assert 3 <= len(lines) <= 6
     assert all(line.startswith("drill: ") for line in lines)
 
 
-def test_a_search_says_how_far_it_has_got() -> None:
+def test_search_reports_its_steps() -> None:
     file, clock = io.StringIO(), count(0, 11)
     Progress("drill", file, lambda: next(clock)).judging(10)(0, 5_000)
     assert "5,000 steps" in file.getvalue()

@@ -1,4 +1,4 @@
-"""A shell is offered what could stand next: commands, options, choices."""
+"""Shell completion of commands, options and choices."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ def _offers(*words: str, begun: str = "") -> list[str]:
         ((), "li", ["live"]),
         ((), "zz", []),
         (("live",), "--prof", ["--profile"]),
-        (("-n", "7"), "--prof", ["--profile"]),  # options at once are those of `live`
+        (("-n", "7"), "--prof", ["--profile"]),  # leading options belong to `live`
         (("export", "--to"), "", ["jsonl", "history"]),
         (("run", "--variant"), "", ["broken", "fixed"]),
         (("completion",), "z", ["zsh"]),
         (("nonsense",), "--v", ["--version"]),
     ],
 )
-def test_what_could_stand_next(words: tuple[str, ...], begun: str, offered: list[str]) -> None:
+def test_completion_candidates(words: tuple[str, ...], begun: str, offered: list[str]) -> None:
     assert _offers(*words, begun=begun) == offered
 
 

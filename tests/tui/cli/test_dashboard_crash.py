@@ -1,4 +1,4 @@
-"""A crash inside the dashboard is an internal error. Textual catches the exception, so it would otherwise look like a normal exit."""
+"""A dashboard crash is an internal error, although Textual catches the exception and returns normally."""
 
 import asyncio
 from functools import partialmethod

@@ -1,4 +1,4 @@
-"""`faultline debug` as it is called: lines in, answers and exit codes out."""
+"""`faultline debug` with `--do`: commands, output and exit codes."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def repro(tmp_path: Path) -> Path:
     return file
 
 
-def test_lines_are_answered_in_order(capsys: pytest.CaptureFixture[str]) -> None:
+def test_commands_run_in_order(capsys: pytest.CaptureFixture[str]) -> None:
     assert run([*CALM, "--do", "to role leader", "--do", "why"]) == 0
     out = capsys.readouterr().out.splitlines()
     assert out[0] == "> to role leader"
@@ -47,7 +47,7 @@ def test_lines_are_answered_in_order(capsys: pytest.CaptureFixture[str]) -> None
     assert out[-1].endswith("n1 starts")
 
 
-def test_all_answers_are_one_document(capsys: pytest.CaptureFixture[str]) -> None:
+def test_json_output_is_one_document(capsys: pytest.CaptureFixture[str]) -> None:
     assert run([*CALM, "--do", "to role leader", "--do", "why", "--do", "to 1000000", "--json"]) == 3
     out, err = capsys.readouterr()
     document = json.loads(out)
@@ -58,21 +58,19 @@ def test_all_answers_are_one_document(capsys: pytest.CaptureFixture[str]) -> Non
     assert err.startswith("faultline: to 1000000: the run ends at step ")
 
 
-def test_lines_come_from_standard_input_as_well(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_commands_are_read_from_stdin(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"# who leads?\n\nto role leader\nshow leader\n")))
     assert run([*CALM, "--do", "-"]) == 0
     assert " leader, term 1" in capsys.readouterr().out
 
 
-def test_each_line_of_a_pipe_is_answered_when_it_comes(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who asks writes the next line only once the last one was answered."""
+def test_piped_commands_run_as_they_arrive(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The writer sends the next command only after the previous one's output."""
     reading, writing = os.pipe()
     steps = iter([b"show leader\n", b"# a comment\n\nto 5\nsh", b"ow n1\n"])
 
     class Asker(io.StringIO):
-        """Reads an answer, and writes on."""
+        """Wait for each command's output before writing the next command."""
 
         def flush(self) -> None:
             if following := next(steps, b""):
@@ -94,7 +92,7 @@ def test_each_line_of_a_pipe_is_answered_when_it_comes(monkeypatch: pytest.Monke
 @pytest.mark.parametrize(
     "encode", [lambda text: gzip.compress(text.encode()), lambda text: text.encode("utf-16")], ids=["gzip", "utf-16"]
 )
-def test_what_is_not_written_by_lines_comes_through_a_pipe_as_well(
+def test_non_streamable_encodings_work_through_a_pipe(
     encode: Callable[[str], bytes], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     reading, writing = os.pipe()
@@ -106,7 +104,7 @@ def test_what_is_not_written_by_lines_comes_through_a_pipe_as_well(
     assert " leader, term 1" in capsys.readouterr().out
 
 
-def test_who_types_lines_is_told_what_means_nothing_and_goes_on(
+def test_prompt_reports_an_invalid_command_and_continues(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     typed = iter(["to role leader", "whi", "", "help", "why", "quit", "never read"])
@@ -121,7 +119,7 @@ def test_who_types_lines_is_told_what_means_nothing_and_goes_on(
     assert out.endswith("n1 starts\n")
 
 
-def test_answers_and_help_fit_a_terminal_and_stay_whole_in_a_file(
+def test_output_is_wrapped_only_on_a_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     typed = iter(["to role leader", "why", "help", "quit"])
@@ -137,9 +135,7 @@ def test_answers_and_help_fit_a_terminal_and_stay_whole_in_a_file(
     assert max(map(len, capsys.readouterr().out.splitlines())) <= 80
 
 
-def test_a_file_that_cannot_be_written_is_the_environments_fault(
-    capsys: pytest.CaptureFixture[str], tmp_path: Path
-) -> None:
+def test_unwritable_file_is_an_environment_failure(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     assert run([*CALM, "--do", f"save {tmp_path}/missing/file", "--json"]) == 4
     out, err = capsys.readouterr()
     assert json.loads(out)["answers"][0]["text"] == f"{tmp_path}/missing/file: No such file or directory"
@@ -161,7 +157,7 @@ def test_a_repro_opens_at_its_violation_and_gives_its_code(repro: Path, capsys: 
     assert document["answers"][0]["step"] == violation["at_step"] == document["steps"]
 
 
-def test_a_repro_of_another_run_is_shown_and_told(repro: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_diverged_repro_opens_with_a_warning(repro: Path, capsys: pytest.CaptureFixture[str]) -> None:
     other = msgspec.structs.replace(repro_of(play(FAILING)), trace_hash="0" * 32)
     repro.write_bytes(written(other))
     assert run(["debug", str(repro), "--do", "why"]) == 3
@@ -170,7 +166,7 @@ def test_a_repro_of_another_run_is_shown_and_told(repro: Path, capsys: pytest.Ca
     assert "showing the stored recording" in err
 
 
-def test_a_future_without_a_violation_is_played_again_and_compared(
+def test_branch_without_a_violation_is_replayed_and_compared(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file = tmp_path / "future.json"
@@ -193,7 +189,9 @@ def test_a_future_without_a_violation_is_played_again_and_compared(
         (["4", "-n", "0", "--do", "why"], "a simulated cluster must have 1 to 100 nodes, not 0"),
     ],
 )
-def test_what_cannot_be_done_is_one_line(arguments: list[str], said: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_request_is_a_one_line_error(
+    arguments: list[str], said: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert run(["debug", *arguments]) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert said in line
@@ -210,7 +208,7 @@ def test_a_repro_takes_no_options_and_a_recording_is_no_repro(repro: Path, capsy
 
 @pytest.fixture
 def recording(tmp_path: Path) -> str:
-    """The run of CUT, as a lab would have recorded it."""
+    """Write the run of CUT as a lab recording."""
     file = str(tmp_path / "drill.flt")
     story = played(CUT)[0]
     journal = Journal(file, lambda why: None)
@@ -223,9 +221,7 @@ def recording(tmp_path: Path) -> str:
     return file
 
 
-def test_a_recording_with_messages_is_asked_as_a_simulated_run_is(
-    recording: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_recording_with_messages_supports_the_same_queries(recording: str, capsys: pytest.CaptureFixture[str]) -> None:
     won = leaders(played(CUT)[0])[1]
     assert run(["debug", recording, "--do", "to 1.1s", "--do", "to role leader", "--do", "why"]) == 0
     out = capsys.readouterr().out
@@ -242,7 +238,7 @@ def test_a_recording_with_messages_is_asked_as_a_simulated_run_is(
         ("show n1 store", "'store' is available only in a simulated run"),
     ],
 )
-def test_what_a_recording_cannot_do_is_one_line(
+def test_unsupported_command_on_a_recording_is_a_one_line_error(
     line: str, said: str, recording: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["debug", recording, "--do", line]) == 2
@@ -250,7 +246,7 @@ def test_what_a_recording_cannot_do_is_one_line(
     assert said in told
 
 
-def test_the_picture_of_a_run_is_a_file_with_a_line_for_each_row(tmp_path: Path) -> None:
+def test_svg_export_has_one_group_per_row(tmp_path: Path) -> None:
     file = tmp_path / "run.svg"
     assert run([*CALM, "--do", f"export svg {file}"]) == 0
     root = ET.parse(file).getroot()
@@ -267,7 +263,7 @@ def test_the_picture_of_a_run_is_a_file_with_a_line_for_each_row(tmp_path: Path)
     assert any("RequestVote term 1" in text for text in texts)
 
 
-def test_of_many_nodes_the_picture_shows_those_that_vote(tmp_path: Path) -> None:
+def test_svg_export_of_a_large_cluster_shows_the_voters(tmp_path: Path) -> None:
     file = tmp_path / "run.svg"
     assert run(["debug", "4", "--calm", "-n", "12", "--steps", "1500", "--do", f"export svg {file}"]) == 0
     heading, *_ = ET.parse(file).getroot().findall("{http://www.w3.org/2000/svg}g")

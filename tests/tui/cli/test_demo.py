@@ -1,4 +1,4 @@
-"""`faultline demo` on the command line: what would be played, and whether it is fit to be."""
+"""`faultline demo`: the playlist, rehearsals and option errors."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION
 from tui.cli.rehearsal import RehearsalResult, line_of
 
 
-def test_the_list_says_when_each_comes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--list", "--only", "2,election storm", "--minutes", "9", "--runs", str(tmp_path)]) == GOOD
     *lines, hint = capsys.readouterr().out.splitlines()
     assert hint.startswith("Incidents not recorded: 2 of 2. Use --rehearse")
@@ -33,32 +33,32 @@ def test_the_list_says_when_each_comes(tmp_path: Path, capsys: pytest.CaptureFix
 
 
 @pytest.mark.parametrize("minutes", [1, 4, 20, 23, 24, 39, 40, 500])
-def test_as_many_incidents_as_fit_and_no_minute_more(minutes: int) -> None:
+def test_playlist_fits_the_time_limit(minutes: int) -> None:
     stops, each_s = playlist((), minutes)
     assert len(stops) == min(max(1, minutes // 4), len(PLAYLIST))
     assert len(stops) * each_s <= minutes * 60
     assert [slug for slug in PLAYLIST if slug in stops] == [*stops]
 
 
-def test_a_place_behind_the_last_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_start_position_beyond_the_playlist_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--at", "3", "--only", "2,4"]) == USAGE
     assert "--at 3: expected 1 to 2" in capsys.readouterr().err
 
 
-def test_a_name_that_is_none_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_incident_is_an_error(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["demo", "--list", "--only", "stale-lock-holdre"]) == USAGE
     assert "stale-lock-holder" in capsys.readouterr().err
     assert run(["demo", "--list", "--only", ","]) == USAGE
     assert "--only: expected" in capsys.readouterr().err
 
 
-def test_without_a_terminal_there_is_no_stage(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_demo_requires_a_terminal(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     assert run(["demo", "--runs", str(tmp_path)]) == ENVIRONMENT
     assert "needs a terminal" in capsys.readouterr().err
 
 
 class Acted:
-    """A seat at a run that is up at once, waits for its word, and comes to the verdict of `ends`."""
+    """A fake run client that is ready at once, waits for its cue, and ends with the verdict in `ends`."""
 
     ends: ClassVar[dict[str, str]] = {}
 
@@ -88,14 +88,14 @@ class Acted:
         )
 
     async def close(self) -> None:
-        """Nothing is behind it."""
+        """Do nothing: there is no process to stop."""
 
 
 def _phase(phase: str) -> RecordLines:
     return RecordLines("phases.jsonl", 1, ({"mono_ns": 1, "phase": phase},))
 
 
-def test_a_rehearsal_says_which_pairs_are_fit_and_what_the_stage_shows_of_the_others(
+def test_rehearsal_reports_readiness_and_fallbacks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("tui.modes.incidents.runs.RunSession", Acted)
@@ -119,7 +119,7 @@ def test_a_rehearsal_says_which_pairs_are_fit_and_what_the_stage_shows_of_the_ot
     assert "recorded 22 Dec 09:12" in capsys.readouterr().out
 
 
-def test_a_pair_that_lets_a_room_wait_says_what_to_do_meanwhile() -> None:
+def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
     verdicts = {"broken": "FAIL 10", "canonical": "PASS"}
     assert "\n" not in line_of(RehearsalResult("x", good=True, verdicts=verdicts, up_s=7.0, between_s=9.0), Path())
     said = line_of(RehearsalResult("x", good=True, verdicts=verdicts, up_s=12.0, between_s=15.0), Path())
@@ -127,13 +127,12 @@ def test_a_pair_that_lets_a_room_wait_says_what_to_do_meanwhile() -> None:
     assert "15 s after the broken run" in said
 
 
-def test_only_what_is_kept_can_be_played(
+def test_recorded_demo_requires_saved_pairs(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
     assert "no recorded pair of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
     monkeypatch.setattr("scenarios.verdict.judging.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
-    assert (
-        run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT
-    )  # it is a terminal that is missing
+    # With the pairs present, only the terminal is missing.
+    assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT

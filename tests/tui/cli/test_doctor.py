@@ -1,4 +1,4 @@
-"""What `doctor` says of this installation, and what other commands say where something is missing from it."""
+"""`faultline doctor`, and other commands' messages about missing components."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def test_a_missing_package_comes_with_its_command(
     assert found.remedy == f"a role: {extras.remedy('incidents', 'nosuch')}"
 
 
-def test_a_machine_without_a_redis_is_told_both_ways(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_redis_suggests_both_installation_methods(monkeypatch: pytest.MonkeyPatch) -> None:
     def find() -> str:
         raise EnvironmentFailed("none")
 
@@ -55,7 +55,7 @@ def test_an_installed_compiler_names_its_extra(monkeypatch: pytest.MonkeyPatch) 
         compiler._expect_compiler()
 
 
-def test_the_tests_are_in_a_checkout(capsys: pytest.CaptureFixture[str]) -> None:
+def test_test_command_points_to_a_checkout(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["test"]) == USAGE
     assert (
         capsys.readouterr().err == "faultline: the tests are available only in a checkout: run ./faultline test there\n"
@@ -77,7 +77,7 @@ def test_without_a_home_runs_are_kept_beside_the_labs(
 @pytest.mark.parametrize(
     ("limits", "remedy"), [((256, 4_096), ""), ((256, resource.RLIM_INFINITY), ""), ((256, 512), "ulimit -n 1024")]
 )
-def test_only_a_limit_that_labs_cannot_raise_is_noted(
+def test_only_the_hard_file_limit_is_reported(
     monkeypatch: pytest.MonkeyPatch, limits: tuple[int, int], remedy: str
 ) -> None:
     monkeypatch.setattr(resource, "getrlimit", lambda _: limits)

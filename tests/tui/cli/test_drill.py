@@ -1,4 +1,4 @@
-"""`faultline drill` on a machine that is busy: what counts, and what does not."""
+"""`faultline drill`: scoring on a busy machine, and script errors."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.modes.incidents import time_scale
 @pytest.mark.parametrize(
     ("late_ms", "code"), [(1.0, VIOLATION), (150.0, VIOLATION), (1_000.0, UNKNOWN)], ids=["idle", "busy", "too busy"]
 )
-def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_for_those(
+def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     late_ms: float, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
@@ -60,7 +60,7 @@ def test_a_drill_with_longer_times_counts_unless_the_machine_has_no_time_even_fo
         ("at 6 tak\n".encode("utf-16"), "{script}:1:6: unknown action 'tak'"),
     ],
 )
-def test_a_script_that_cannot_be_read_is_refused_before_anything_begins(
+def test_invalid_script_is_rejected_before_the_drill_starts(
     saved: bytes | None, why: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     script = tmp_path / "cure.txt"

@@ -1,4 +1,4 @@
-"""`faultline drill --join` and its seats: who may sit down where, and an instructor's choice that a trainee is not told."""
+"""`faultline drill --join`: roles, and invitations that hide the incident from the trainee."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ CHOSEN = Invitation(seed=4_000_000_007, level=3, batches=5)
 
 @pytest.fixture
 def going_on(monkeypatch: pytest.MonkeyPatch) -> list[OpenDrill]:
-    """What goes on here, whatever else this machine does."""
+    """Isolate the test from other drills on this machine."""
     found: list[OpenDrill] = []
     monkeypatch.setattr(drill_seat, "open_drills", lambda: found)
     monkeypatch.setattr(drill_seat, "invitations", list[Invitation])
     return found
 
 
-def test_who_waits_for_a_trainee_is_found_by_the_seed_alone_and_leaves_nothing() -> None:
+def test_invitation_is_listed_only_while_the_instructor_waits() -> None:
     with invited(CHOSEN):
         assert CHOSEN in invitations()
     assert CHOSEN not in invitations()
 
 
-async def test_an_instructor_who_has_named_an_incident_sits_down_at_the_drill_of_its_seed(tmp_path: Path) -> None:
+async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) -> None:
     instructor = await asyncio.create_subprocess_exec(
         sys.executable,
         "-P",
@@ -62,7 +62,7 @@ async def test_an_instructor_who_has_named_an_incident_sits_down_at_the_drill_of
         seed = int(told[4].removeprefix("faultline drill --seed "))
         card = drawn_incident(cards(), seed)
         assert card.slug == "2pc-in-doubt"
-        for drawn in (seed + 1, seed):  # another drill that begins meanwhile is not meant
+        for drawn in (seed + 1, seed):  # an unrelated drill that starts meanwhile is ignored
             plan = planned(card, drawn, 2)
             async with seats_at(new_shift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan) as seats:
                 if drawn == seed:
@@ -105,7 +105,7 @@ def test_of_several_drills_one_is_chosen_by_its_seed(
         (["stale-lock", "--seat", "instructor"], "did you mean 'stale-lock-holder'?"),
     ],
 )
-def test_what_cannot_be_is_refused_in_one_line(
+def test_invalid_join_is_a_one_line_error(
     arguments: list[str], why: str, going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["drill", *arguments]) == USAGE
@@ -114,9 +114,7 @@ def test_what_cannot_be_is_refused_in_one_line(
     assert said.count("\n") == 1
 
 
-def test_a_second_trainee_is_told_that_the_seat_is_taken(
-    going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_second_trainee_is_rejected(going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]) -> None:
     going_on.append(OpenDrill(1, 7))
     assert run(["drill", "--join"]) == USAGE
     assert "already on call (seed 7); use --join observer" in capsys.readouterr().err

@@ -1,4 +1,4 @@
-"""`faultline drills`: one's own, what is due, what was scored before, and several people's beside each other."""
+"""`faultline drills`: history, due incidents, rescoring and comparison."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def ago(days: float, slug: str = "stale-lock-holder", *, well: bool = True) -> S
     return drill(time.time() / DAY_S - days, slug, well=well)
 
 
-def test_a_score_that_is_worked_out_again_is_the_saved_one(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_rescoring_reproduces_the_saved_score(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     saved = [ago(2), ago(1, "stale-config-read", well=False)]
     paths = [save(home, one) for one in saved]
     assert run(["drills", "--score", "--json"]) == GOOD
@@ -49,14 +49,14 @@ def test_a_score_that_is_worked_out_again_is_the_saved_one(home: Path, capsys: p
     assert f"stale-lock-holder: {saved[0].score.total} of 100" in folder
 
 
-def test_a_false_score_in_a_file_is_found_out(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_rescoring_corrects_an_edited_score(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     saved = ago(2, well=False)
     save(home, replace(saved, score=replace(saved.score, total=100)))
     run(["drills", "--score", "--json"])
     assert json.loads(capsys.readouterr().out)["drills"][0]["score"]["total"] == saved.score.total < 100
 
 
-def test_a_drill_with_an_injected_fault_compares_with_no_other(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_drill_with_an_injected_fault_is_marked_incomparable(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     plain, changed = ago(2), ago(1)
     save(home, plain)
     save(home, replace(changed, log=replace(changed.log, remarks=(Remark(1.0, "inject", "pause payd 3s"),))))
@@ -77,7 +77,7 @@ def test_at_most_three_are_due_and_no_two_of_a_family(home: Path, capsys: pytest
     ]
 
 
-def test_who_has_nothing_to_do_is_told_what_comes_next(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_next_due_date_is_shown_when_nothing_is_due(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run(["drills", "--due"])
     assert "your first drill" in capsys.readouterr().out
     save(home, ago(0))
@@ -85,7 +85,7 @@ def test_who_has_nothing_to_do_is_told_what_comes_next(home: Path, capsys: pytes
     assert "Next: stale-lock-holder on " in capsys.readouterr().out
 
 
-def test_a_row_a_drill_also_in_a_narrow_terminal(
+def test_history_has_one_row_per_drill_in_a_narrow_terminal(
     home: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for days, slug in enumerate(("stale-lock-holder", "split-brain-scheduler")):
@@ -98,9 +98,7 @@ def test_a_row_a_drill_also_in_a_narrow_terminal(
         assert all(re.match(when, row) and len(row) <= width for row in rows)
 
 
-def test_only_drills_with_the_same_seed_are_laid_beside_each_other(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_comparison_groups_drills_by_seed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, one in (("ann", ago(1)), ("ben", ago(1, well=False)), ("cyd", ago(1, "stale-config-read"))):
         write(tmp_path / f"{name}.json", one)
     assert run(["drills", *(str(tmp_path / f"{name}.json") for name in ("ann", "cyd", "ben"))]) == GOOD
@@ -109,9 +107,7 @@ def test_only_drills_with_the_same_seed_are_laid_beside_each_other(
     assert second.startswith("stale-config-read, seed 7, level 2\n")
 
 
-def test_a_drill_that_was_broken_off_is_listed_and_one_that_goes_on_is_not(
-    home: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     unfinished = replace(ago(0, well=False), ended=False)
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     write(home / OPEN_NAME.format(stamp="20261223-120000", pid=gone), unfinished)
@@ -124,7 +120,7 @@ def test_a_drill_that_was_broken_off_is_listed_and_one_that_goes_on_is_not(
     assert "your first drill" in capsys.readouterr().out
 
 
-def test_a_drill_that_rests_is_told_without_its_incident(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_resumable_drill_is_listed_without_its_incident(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     had = ago(0, well=False)
     lost = Unfinished(FORMAT, had.at_s, True, had.log, had.score, ended=False, rest=Rest(1.0, {}))
@@ -135,7 +131,7 @@ def test_a_drill_that_rests_is_told_without_its_incident(home: Path, capsys: pyt
     assert had.log.plan.slug not in told
 
 
-def test_what_could_not_be_scored_makes_nothing_due(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unscored_drill_does_not_make_an_incident_due(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     busy = ago(3, well=False)
     save(home, replace(busy, score=replace(busy.score, unscored="the machine was too busy")))
     run(["drills", "--due"])
@@ -151,7 +147,7 @@ def test_what_could_not_be_scored_makes_nothing_due(home: Path, capsys: pytest.C
         (["."], "no saved drills"),
     ],
 )
-def test_what_cannot_be_is_refused_in_one_line(
+def test_invalid_arguments_are_a_one_line_error(
     arguments: list[str], why: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -161,8 +157,8 @@ def test_what_cannot_be_is_refused_in_one_line(
     assert said.count("\n") == 1
 
 
-def test_what_one_changed_is_told_with_what_it_does_alone() -> None:
-    """Both are measured: by the batches around it, and by `matrix --save`."""
+def test_report_shows_each_change_with_its_isolated_effect() -> None:
+    """One effect comes from the surrounding batches, the other from `matrix --save`."""
     card = load("stale-lock-holder").card
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
     one = Saved(FORMAT, 0.0, True, played, scored(played, card.drill))

@@ -1,4 +1,4 @@
-"""Every expected failure of a command is one line on standard error, whatever raised it; what nobody expected is not hidden."""
+"""An expected failure is one line on standard error; an unexpected one is reported as an internal error."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.cli.exits import ENVIRONMENT, INTERRUPTED, TRACEBACK_VARIABLE, USAGE, c
 
 
 def raises(monkeypatch: pytest.MonkeyPatch, failure: Callable[[], BaseException]) -> None:
-    """`faultline doctor` fails so from now on."""
+    """Make `faultline doctor` raise the given error."""
 
     @click.command("doctor")
     def command() -> None:
@@ -29,7 +29,7 @@ def raises(monkeypatch: pytest.MonkeyPatch, failure: Callable[[], BaseException]
 
 
 def in_tasks(*failures: BaseException) -> BaseException:
-    """As they come out of tasks that failed together, and a group around that."""
+    """Wrap errors in nested exception groups, as task groups do."""
 
     async def fail(failure: BaseException) -> None:
         raise failure
@@ -54,7 +54,7 @@ def in_tasks(*failures: BaseException) -> BaseException:
         (OSError(28, "No space left on device", "x.flt"), ENVIRONMENT, "faultline: x.flt: No space left on device"),
     ],
 )
-def test_one_line_also_when_tasks_failed(
+def test_expected_error_in_an_exception_group_is_one_line(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], failure: Exception, code: int, line: str
 ) -> None:
     for raised in (failure, in_tasks(failure), in_tasks(failure, EnvironmentFailed("because of that"))):
@@ -63,7 +63,7 @@ def test_one_line_also_when_tasks_failed(
         assert capsys.readouterr().err.strip() == line
 
 
-def test_an_interrupt_in_tasks_is_an_interrupt(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interrupt_in_an_exception_group_is_an_interrupt(monkeypatch: pytest.MonkeyPatch) -> None:
     raises(monkeypatch, lambda: BaseExceptionGroup("tasks", [KeyboardInterrupt()]))
     assert run(["doctor"]) == INTERRUPTED
 
@@ -109,20 +109,19 @@ def test_broken_dependency_exits_4():
 def test_without_a_lab_attach_says_how_to_start_one(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path, named: list[str]
 ) -> None:
-    monkeypatch.setattr(
-        "cluster.processes.rundir._places", lambda: [tmp_path / "labs"]
-    )  # somebody may have one on this machine
+    # Ignore any real lab on this machine.
+    monkeypatch.setattr("cluster.processes.rundir._places", lambda: [tmp_path / "labs"])
     monkeypatch.setattr("cluster.processes.rundir.SOCKET_PATH_BYTES_MAX", 1_000)
     assert run(["attach", *named]) == USAGE
     assert capsys.readouterr().err == "faultline: no lab is running: start one with faultline live --keep\n"
 
 
 @pytest.mark.parametrize("columns", [80, 0], ids=["terminal", "of unknown size"])
-def test_a_terminal_gets_whole_words(
+def test_errors_wrap_at_spaces_on_a_terminal(
     capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, columns: int
 ) -> None:
     monkeypatch.setattr(os, "get_terminal_size", lambda _: os.terminal_size((columns, 24)))
-    text = "several labs are running, `faultline attach 1` sits down at the first, and each of them has a name:\n  1   5 nodes"
+    text = "several labs are running; choose one by its name or its number, as in `faultline attach 1`:\n  1   5 nodes"
     complain(text, USAGE)
     first, *more = capfd.readouterr().err.splitlines()
     assert [first, *more][-1] == "faultline:   1   5 nodes"

@@ -1,4 +1,4 @@
-"""Export: one JSON object per event, fields by name, and standard output for nothing else."""
+"""`faultline export` writes one JSON object per event, with named fields, and nothing else to standard output."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_every_event_is_one_line_with_names(recording: Path, capfdbinary: pytest
     assert err == b""
 
 
-def test_a_recording_that_was_cut_is_exported_up_to_there_and_said_so(
+def test_truncated_recording_is_exported_with_a_warning(
     recording: Path, capfdbinary: pytest.CaptureFixture[bytes]
 ) -> None:
     recording.write_bytes(recording.read_bytes()[:-1])
@@ -56,9 +56,7 @@ def test_a_recording_that_was_cut_is_exported_up_to_there_and_said_so(
 
 
 @pytest.mark.parametrize("arguments", [["export", "/nowhere/at.all"], ["export", "x", "--to", "xml"], ["export"]])
-def test_what_cannot_be_exported_is_one_line_and_usage(
-    arguments: list[str], capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_invalid_input_is_a_one_line_usage_error(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert run(arguments) == USAGE
     out, err = capsys.readouterr()
     assert out == ""

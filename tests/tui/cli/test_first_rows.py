@@ -1,4 +1,4 @@
-"""What stands on the terminal before the dashboard is loaded."""
+"""The rows that are drawn while the dashboard loads."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tui.tools.bench.screen import Screen
 
 @pytest.fixture
 def terminal(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    """What was written since one last asked, to a terminal of 80×24."""
+    """Capture the output to an 80×24 terminal. Each read returns what is new since the last."""
     monkeypatch.setattr(os, "get_terminal_size", lambda _: os.terminal_size((80, 24)))
     with (
         (tmp_path / "terminal").open("w", encoding="utf-8") as file,
@@ -40,14 +40,14 @@ def drawn(ui: UiState) -> list[str]:
 
 
 @pytest.mark.parametrize("ui", [UiState(), UiState(ascii=True)])
-def test_they_are_the_first_two_of_the_picture(terminal, ui: UiState) -> None:
+def test_rows_match_the_top_of_the_dashboard(terminal, ui: UiState) -> None:
     with FirstRows(healthy(), ui):
         written = terminal()
     assert written.startswith(TAKE)
     assert shown(written) == drawn(ui)
 
 
-def test_what_the_lab_tells_is_seen_and_what_stands_there_is_not_written_again(terminal) -> None:
+def test_rows_are_redrawn_only_when_events_change_them(terminal) -> None:
     with FirstRows(healthy(), UiState()) as rows:
         terminal()
         rows.hear((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
@@ -56,7 +56,7 @@ def test_what_the_lab_tells_is_seen_and_what_stands_there_is_not_written_again(t
         assert terminal() == ""
 
 
-def test_a_terminal_that_is_not_handed_on_is_given_back(terminal) -> None:
+def test_terminal_is_restored_without_a_handover(terminal) -> None:
     with pytest.raises(KeyboardInterrupt), FirstRows(healthy(), UiState()) as rows:
         raise KeyboardInterrupt
     assert terminal().endswith(GIVE_BACK)
@@ -64,18 +64,18 @@ def test_a_terminal_that_is_not_handed_on_is_given_back(terminal) -> None:
     assert terminal() == ""
 
 
-def test_whoever_takes_the_terminal_over_has_the_rows_again_and_gives_it_back_itself(terminal) -> None:
+def test_handover_resends_the_rows_and_does_not_restore_the_terminal(terminal) -> None:
     """Many terminals are cleared when they are taken."""
     with FirstRows(healthy(), UiState()) as rows:
         terminal()
         sent: list[str] = []
         rows.hand_on(sent.append)
-        rows.hand_on(sent.append)  # as after ctrl+z: the picture is there by then
+        rows.hand_on(sent.append)  # as after Ctrl-Z, when the dashboard has already been drawn
         assert [shown(text) for text in sent] == [drawn(UiState())]
     assert terminal() == ""
 
 
-def test_without_colours_shapes_and_brightness_say_it(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_color_uses_only_text_attributes(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
     with FirstRows(healthy(), UiState()):
         codes = {code for found in re.findall(r"\x1b\[([0-9;]*)m", terminal()) for code in found.split(";")}

@@ -1,4 +1,4 @@
-"""When the dashboard looks through all its objects: Python's own part is replaced, its measure of what is due is not."""
+"""Full garbage collection waits for idle input, and keeps Python's threshold for when it is due."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.cli import garbage
 
 @pytest.fixture
 def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
-    """Filled with a word for each whole look; the collector is left as it was."""
+    """Record each full collection, and restore the collector's settings afterwards."""
     made: list[str] = []
     limits = gc.get_threshold()
     monkeypatch.setattr(garbage.gc, "collect", lambda: made.append("look"))
@@ -23,7 +23,7 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     gc.unfreeze()
 
 
-def test_it_waits_for_a_second_without_a_key(looks: list[str]) -> None:
+def test_collection_waits_for_one_idle_second(looks: list[str]) -> None:
     time, shown = VirtualTime(), ["a picture"]
     garbage.collect_while_quiet(time, lambda: shown[0])
     for number in range(20):
@@ -34,7 +34,7 @@ def test_it_waits_for_a_second_without_a_key(looks: list[str]) -> None:
     assert looks
 
 
-def test_it_does_not_look_when_little_was_made(looks: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_collection_is_skipped_after_few_allocations(looks: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(garbage.gc, "get_count", lambda: (0, 0, garbage.DUE_AFTER - 1))
     time = VirtualTime()
     garbage.collect_while_quiet(time, lambda: "a picture")
@@ -42,7 +42,7 @@ def test_it_does_not_look_when_little_was_made(looks: list[str], monkeypatch: py
     assert looks == []
 
 
-def test_who_never_pauses_waits_for_a_look_at_last(looks: list[str]) -> None:
+def test_collection_is_forced_when_input_is_never_idle(looks: list[str]) -> None:
     garbage.collect_while_quiet(VirtualTime(), lambda: "a picture")
     assert gc.isenabled()
     assert gc.get_threshold()[2] == garbage.OVERDUE_AFTER

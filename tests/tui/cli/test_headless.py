@@ -1,4 +1,4 @@
-"""The report of a headless run, over a session that is made up here."""
+"""The report of a headless run, using a fake session."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.cli.exits import UNKNOWN
 
 
 class Forgetful(FakeSession):
-    """A lab in which all is well, and that answers every line but `add`."""
+    """A healthy lab that responds to every command except `add`."""
 
     run_dir, initial = Path("run"), sample_views.healthy()
 
@@ -34,7 +34,7 @@ class Forgetful(FakeSession):
         self.end()
 
 
-def test_a_change_that_nobody_answered_is_in_the_report_by_name(
+def test_unanswered_membership_change_is_named_in_the_report(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     async def opened(spec: LabSpec) -> Forgetful:

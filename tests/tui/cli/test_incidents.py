@@ -1,4 +1,4 @@
-"""The commands about incidents: lists, cards, and what is refused in one line before anything starts."""
+"""The incident commands: listing, descriptions and usage errors."""
 
 from __future__ import annotations
 
@@ -37,9 +37,7 @@ def test_the_list_has_the_last_verdicts(tmp_path: Path, capsys: pytest.CaptureFi
     assert "broken FAIL  fixed –" in capsys.readouterr().out
 
 
-def test_a_run_that_came_to_nothing_does_not_hide_the_last_verdict(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_failed_run_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     sealed(tmp_path / "20250101-000000.000-stale-lock-holder-broken")
     spoilt = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", TWICE)
     seal(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
@@ -57,7 +55,7 @@ def test_a_run_that_came_to_nothing_does_not_hide_the_last_verdict(
     assert "verdict.json" in found["error"]["canonical"]
 
 
-def test_a_newer_verdict_ends_the_talk_of_an_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_newer_verdict_clears_the_error_note(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     spoilt = stale_lock_run(tmp_path / "20250101-000000.000-stale-lock-holder-broken", TWICE)
     seal(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
     sealed(tmp_path / "20260101-000000.000-stale-lock-holder-broken", late=False)
@@ -66,7 +64,7 @@ def test_a_newer_verdict_ends_the_talk_of_an_error(tmp_path: Path, capsys: pytes
     assert (found["last"]["broken"], found["error"]["broken"]) == ("VACUOUS", None)
 
 
-def test_the_list_has_all_that_were_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_list_includes_every_reported_incident(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["incidents", "--json", "--runs", str(tmp_path)]) == GOOD
     found = json.loads(capsys.readouterr().out)
     assert [entry["n"] for entry in found] == list(range(1, 25))
@@ -75,13 +73,13 @@ def test_the_list_has_all_that_were_reported(tmp_path: Path, capsys: pytest.Capt
     }
 
 
-def test_what_is_not_built_shows_its_row_and_does_not_run(
+def test_unimplemented_incident_can_be_shown_but_not_run(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("scenarios.catalog._HERE", tmp_path)  # nothing is built
     row = rows()[-1]
     assert run(["show", row.slug]) == GOOD
-    out = " ".join(capsys.readouterr().out.split())  # it is folded to the terminal's width
+    out = " ".join(capsys.readouterr().out.split())  # wrapped to the terminal width
     assert "not implemented" in out
     for text in (row.seed.issue, row.seed.action, *row.seed.patterns, *row.seed.canonical):
         assert text in out
@@ -109,12 +107,12 @@ def test_show_has_the_report_word_for_word(capsys: pytest.CaptureFixture[str]) -
 
 
 @pytest.mark.parametrize("number", ["2", "02"])
-def test_an_incident_goes_by_its_number_too(number: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_incident_can_be_selected_by_number(number: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["show", number, "--json"]) == GOOD
     assert json.loads(capsys.readouterr().out)["scenario"]["slug"] == "stale-lock-holder"
 
 
-def test_show_tells_a_fault_of_many_processes_once_and_that_there_is_none(capsys: pytest.CaptureFixture[str]) -> None:
+def test_show_lists_a_multi_process_fault_once_and_notes_no_faults(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["show", "gossip-storm"]) == GOOD
     out = " ".join(capsys.readouterr().out.split())
     assert out.count("kill n") == 1
@@ -161,11 +159,11 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
         (["run", "lww-lost-update", "--set", "clock=gps"], "clock=gps: expected one of wall, ntp, hlc"),
         (["run", "stale-lock-holder", "--variant", "cured"], "'cured' is not one of"),
         (
-            ["run", "stale-lock-holder", "--backend", "redis=127.0.0.1"],
+            ["run", "stale-lock-holder", "--backend", "redis=ADDRESS"],
             "--backend redis: expected a URL such as redis://HOST:6379 (did you mean",
         ),
         (
-            ["pair", "stale-lock-holder", "--backend", "etcd=redis://x"],
+            ["pair", "stale-lock-holder", "--backend", "etcd=redis://ADDRESS"],
             "has no backend 'etcd'; backends: redis, kv, redlock",
         ),
         (
@@ -173,7 +171,7 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
             "--backend: expected NAME=URL, where NAME is one of redis, kv, redlock",
         ),
         (
-            ["run", "stale-lock-holder", "--backend", "redis=redis://a,redis://b"],
+            ["run", "stale-lock-holder", "--backend", "redis=redis://ADDRESS/0,redis://ADDRESS/1"],
             "--backend redis: expected one URL, not 2",
         ),
         (["matrix", "stale-lock-holder", "--scale", "0"], "0"),
@@ -183,9 +181,10 @@ def test_verdicts_are_exit_codes(tmp_path: Path, capsys: pytest.CaptureFixture[s
         (["verify", "/nowhere"], "/nowhere is not the directory of a finished run"),
     ],
 )
-def test_what_is_wrong_is_one_line(
-    arguments: list[str], reason: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+def test_invalid_arguments_are_a_one_line_error(
+    arguments: list[str], reason: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], refused_port: int
 ) -> None:
+    arguments = [argument.replace("ADDRESS", f"127.0.0.1:{refused_port}") for argument in arguments]
     runs = [] if arguments[0] in ("verify", "replay") else ["--runs", str(tmp_path)]
     assert run([*arguments, *runs]) == USAGE
     out, err = capsys.readouterr()
@@ -196,7 +195,7 @@ def test_what_is_wrong_is_one_line(
 
 
 def test_a_user_without_a_home_has_runs_beside_the_labs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """In a container, say: neither HOME nor a name."""
+    """As in a container with no HOME and no passwd entry."""
 
     def homeless(*_: object) -> Path:
         raise RuntimeError("could not determine the home directory")

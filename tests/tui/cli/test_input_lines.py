@@ -1,4 +1,4 @@
-"""Lines come as they are written, from whatever standard input is."""
+"""Reading lines from pipes, files and devices."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ async def read(source: int, write: int = -1, *pieces: bytes) -> list[str]:
     return heard
 
 
-async def test_a_pipe_gives_whole_lines_and_the_last_one_without_its_end() -> None:
+async def test_pipe_yields_whole_lines_and_an_unterminated_last_line() -> None:
     assert await read(*os.pipe(), b"cra", b"sh n1\n he", b"al \n\nundo") == ["crash n1", "heal", "", "undo"]
 
 
-async def test_a_file_and_nothing_at_all_are_read_to_their_ends(tmp_path: Path) -> None:
+async def test_file_and_empty_input_are_read_to_eof(tmp_path: Path) -> None:
     (tmp_path / "script").write_text("heal\nundo\n")
     assert await read(os.open(tmp_path / "script", os.O_RDONLY)) == ["heal", "undo"]
     assert await read(os.open(os.devnull, os.O_RDONLY)) == []

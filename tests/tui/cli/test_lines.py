@@ -1,4 +1,4 @@
-"""A seat without a screen: what is written is done, asked about first, or answered."""
+"""The line-based client: commands, confirmations, queries and exit codes."""
 
 from __future__ import annotations
 
@@ -34,13 +34,13 @@ async def given(seat: Seat, *lines: str) -> None:
     submitting.cancel()
 
 
-async def test_a_command_is_given_as_it_was_written() -> None:
+async def test_command_is_submitted_as_typed() -> None:
     seat, session = seated()
     await given(seat, "pause n1 2s", "put colour blue")
     assert session.asked == ["pause n1 2s", "put colour blue"]
 
 
-async def test_what_costs_the_majority_is_asked_about_and_any_other_line_drops_it(
+async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     seat, session = seated()
@@ -54,7 +54,7 @@ async def test_what_costs_the_majority_is_asked_about_and_any_other_line_drops_i
     assert session.asked == ["disk n1,n2,n3,n4,n5 hang"]
 
 
-async def test_what_costs_data_wants_the_name_written_out() -> None:
+async def test_data_loss_needs_the_name_typed_out() -> None:
     seat, session = seated()
     await given(seat, "wipe n1", "yes")
     assert session.asked == []
@@ -62,7 +62,7 @@ async def test_what_costs_data_wants_the_name_written_out() -> None:
     assert session.asked == ["wipe n1"]
 
 
-async def test_what_comes_from_a_pipe_is_done_as_it_stands() -> None:
+async def test_piped_commands_run_without_confirmation() -> None:
     seat, session = seated(asks=False)
     await given(seat, "disk all hang", "heal")
     assert session.asked == ["disk n1,n2,n3,n4,n5 hang", "heal"]
@@ -71,7 +71,7 @@ async def test_what_comes_from_a_pipe_is_done_as_it_stands() -> None:
 @pytest.mark.parametrize(
     ("line", "ok", "code"), [("heal", True, GOOD), ("heal 7", False, UNKNOWN), ("hael everything", False, USAGE)]
 )
-async def test_a_script_ends_with_its_last_answer_and_says_whether_all_was_done(line: str, ok: bool, code: int) -> None:
+async def test_piped_script_exits_after_its_last_response_with_its_status(line: str, ok: bool, code: int) -> None:
     seat, session = seated(asks=False)
     await given(seat, line)
     seat.no_more_lines()
@@ -84,7 +84,7 @@ async def test_a_script_ends_with_its_last_answer_and_says_whether_all_was_done(
     assert seat.code() == code
 
 
-async def test_an_observer_may_ask_and_not_command(capsys: pytest.CaptureFixture[str]) -> None:
+async def test_observer_can_query_but_not_send_commands(capsys: pytest.CaptureFixture[str]) -> None:
     seat, session = seated(observer=True)
     await given(seat, "crash n1", "n3")
     assert session.asked == []
@@ -94,7 +94,7 @@ async def test_an_observer_may_ask_and_not_command(capsys: pytest.CaptureFixture
     ]
 
 
-async def test_leaving_a_lab_that_ends_takes_two_lines_and_nothing_else_between_them() -> None:
+async def test_stopping_the_lab_needs_two_consecutive_quits() -> None:
     seat, _ = seated()
     await given(seat, "quit", "nodes", "quit")
     assert not seat.left.is_set()
@@ -112,7 +112,7 @@ async def test_ctrl_c_leaves_as_quit_does_and_counts_as_an_interrupt() -> None:
     assert seat.code() == INTERRUPTED
 
 
-async def test_the_exit_code_is_that_of_the_judges() -> None:
+async def test_exit_code_is_the_checkers_verdict() -> None:
     seat, session = seated(views.red_light())
     session.tell(LabClosed(views.NOW, True, "the last operator left"))
     session.end()
@@ -121,7 +121,7 @@ async def test_the_exit_code_is_that_of_the_judges() -> None:
     assert seat.code() == VIOLATION
 
 
-async def test_a_lost_lab_is_told_and_no_verdict(capsys: pytest.CaptureFixture[str]) -> None:
+async def test_lost_connection_is_an_environment_failure(capsys: pytest.CaptureFixture[str]) -> None:
     from cluster.session.live import LostSupervisor
 
     seat, session = seated()

@@ -1,4 +1,4 @@
-"""The flags of `live`: what is refused, in one line each, before anything is started."""
+"""`faultline live` rejects invalid options before it starts anything."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tui.option_types import Duration
         ("1,5", 1_500_000),
     ],
 )
-def test_how_long_a_run_lasts(text: str, us: int) -> None:
+def test_run_length(text: str, us: int) -> None:
     assert Duration().convert(text, None, None) == us
 
 
@@ -54,7 +54,7 @@ def test_how_long_a_run_lasts(text: str, us: int) -> None:
         (["--nonsense"], "No such option"),
     ],
 )
-def test_a_wrong_flag_is_one_line_and_usage(
+def test_invalid_option_is_a_one_line_usage_error(
     arguments: list[str], reason: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(arguments) == USAGE
@@ -65,25 +65,21 @@ def test_a_wrong_flag_is_one_line_and_usage(
     assert reason in err
 
 
-def test_every_bad_line_of_a_script_is_told_before_anything_starts(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_all_script_errors_are_reported_before_startup(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     script = tmp_path / "drill.txt"
     script.write_text("at 1 explode n1\n# fine\nat two heal\n")
     assert run(["live", "--headless", "--script", str(script)]) == USAGE
     assert [line.split(": ")[1] for line in capsys.readouterr().err.splitlines()] == [f"{script}:1:6", f"{script}:3:4"]
 
 
-def test_an_error_of_several_lines_is_told_in_several(capsys: pytest.CaptureFixture[str]) -> None:
+def test_multiline_error_keeps_its_lines(capsys: pytest.CaptureFixture[str]) -> None:
     assert complain("one\ntwo", 3) == 3
     assert complain("", 4) == 4
     assert capsys.readouterr().err == "faultline: one\nfaultline: two\nfaultline: \n"
 
 
 @pytest.mark.parametrize("command", ["live", "sim"])
-def test_a_question_mark_lists_the_mistakes_with_what_each_does(
-    command: str, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_question_mark_lists_the_injectable_bugs(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run([command, "--break", "?"]) == GOOD
     lines = capsys.readouterr().out.splitlines()
     assert [line.split()[0] for line in lines if line[0] != " "] == sorted(mistakes())
@@ -92,14 +88,12 @@ def test_a_question_mark_lists_the_mistakes_with_what_each_does(
 
 
 @pytest.mark.parametrize("line", [line for mistake in MISTAKES.values() for line in mistake.shown_by])
-def test_what_shows_a_mistake_is_a_command(line: str) -> None:
+def test_bug_triggers_are_valid_commands(line: str) -> None:
     parse(line)
 
 
 @pytest.mark.parametrize("command", ["live", "sim"])
-def test_help_writes_the_question_mark_as_every_shell_takes_it(
-    command: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    """Bare, zsh looks for a file of that name, and starts nothing."""
+def test_help_quotes_the_question_mark(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+    """Zsh treats an unquoted question mark as a glob and fails."""
     assert run([command, "--help"]) == GOOD
     assert "--break '?'" in " ".join(capsys.readouterr().out.split())

@@ -1,4 +1,4 @@
-"""What `live` refuses before anything starts, and how long a headless run is."""
+"""`faultline live`: input validation and the length of a headless run."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ from tui.cli import live, run
 from tui.cli.exits import GOOD, USAGE
 
 
-def test_a_run_is_as_long_as_asked_or_as_its_script_needs() -> None:
+def test_run_length_follows_the_option_or_the_script() -> None:
     script = parse_script_lines("at 1 heal\nat 20 heal")
     assert live._run_length(None, []) == 10 * SECOND
     assert live._run_length(None, script) == 23 * SECOND
     assert live._run_length(20 * SECOND, script) == 20 * SECOND
 
 
-def test_a_line_that_would_never_be_played_is_a_usage_error() -> None:
+def test_script_line_after_the_end_of_the_run_is_a_usage_error() -> None:
     with pytest.raises(UsageError, match="a line at 20 s, but the run ends at 2 s"):
         live._run_length(2 * SECOND, parse_script_lines("at 20 heal"))
 
 
-def test_an_expectation_is_judged_before_the_run_ends() -> None:
+def test_run_must_cover_each_expectation_window() -> None:
     script = parse_script_lines("at 9 expect leader within 3s")
     assert live._run_length(None, script) == 15 * SECOND
     with pytest.raises(UsageError, match="a line at 9 s that is checked until 12 s, but the run ends at 10 s"):
@@ -46,7 +46,7 @@ def test_an_expectation_is_judged_before_the_run_ends() -> None:
     ],
     ids=["carriage returns alone", "byte-order mark", "UTF-16", "gzip"],
 )
-def test_a_script_is_read_however_it_was_saved(saved: bytes, tmp_path: Path) -> None:
+def test_script_is_read_in_any_supported_encoding(saved: bytes, tmp_path: Path) -> None:
     script = tmp_path / "drill.txt"
     script.write_bytes(saved)
     assert [(line.at_us // SECOND, line.command.canonical()) for line in live._script(str(script), ())] == [
@@ -55,7 +55,7 @@ def test_a_script_is_read_however_it_was_saved(saved: bytes, tmp_path: Path) -> 
     ]
 
 
-def test_a_script_that_is_no_text_is_named_with_its_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_undecodable_script_error_names_the_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     script = tmp_path / "drill.txt"
     script.write_bytes(b"at 1 undo\nat 2 put k \xe9t\xe9\n")
     assert run(["live", "--headless", "--script", str(script)]) == USAGE
@@ -89,7 +89,7 @@ def test_default_run_covers_a_bounded_repetition_and_its_last_window() -> None:
     assert live._run_length(None, parse_script_lines("every 5s expect writes for 20s")) == 23 * SECOND
 
 
-def test_a_recording_is_never_written_over(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_existing_recording_is_not_overwritten(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     kept = tmp_path / "drill.flt"
     kept.write_bytes(b"an afternoon's work")
     assert run(["live", "--headless", "--record", str(kept)]) == USAGE
@@ -104,21 +104,21 @@ def test_an_empty_file_may_be_recorded_to(tmp_path: Path) -> None:
     check_recording_path(str(tmp_path / "new.flt"))
 
 
-def test_an_unknown_mistake_is_answered_with_those_there_are(capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_bug_error_lists_the_known_bugs(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["live", "--break", "none"]) == USAGE
     assert "ack_before_fsync" in capsys.readouterr().err
 
 
-def test_mistakes_are_completed() -> None:
+def test_bug_names_are_completed() -> None:
     assert live._mistakes(None, None, "forget") == ["forget_vote_on_restart"]  # type: ignore[arg-type]
 
 
-def test_the_help_names_everything_that_a_script_may_say(capsys: pytest.CaptureFixture[str]) -> None:
+def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["live", "--help"]) == GOOD
     shown = " ".join(capsys.readouterr().out.split())
     assert [verb.verb for verb in VERBS if verb.usage.split(" · ")[0] not in shown] == []
 
 
-def test_messages_need_a_recording_to_stand_in(capsys: pytest.CaptureFixture[str]) -> None:
+def test_messages_option_requires_record(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["live", "--headless", "--messages"]) == USAGE
     assert "--messages requires --record" in capsys.readouterr().err

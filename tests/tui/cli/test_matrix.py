@@ -1,4 +1,4 @@
-"""`faultline matrix`: each row says which rules a run violated, or why it is no answer."""
+"""`faultline matrix`: each row lists the rules that a run violated, or why it has no verdict."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ from tui.cli.places import effects_home
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 CURED = [charged(order, "w2") for order in ORDERS] + [charged(order, "w1", "rejected") for order in ORDERS]
-# order-1 twice, order-2 never, and two that nobody ordered
+# order-1 twice, order-2 never, and two orders that were never placed
 WORSE = [charged("order-1", caller) for caller in ("w2", "w1")] + [charged(f"order-{i}", "w2") for i in (8, 9)]
 
 
 @pytest.fixture(autouse=True)
 def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Records made by hand for each setting, and judged as real ones are."""
+    """Fake each run with handwritten records, checked by the real oracle."""
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         records = tmp_path / ("-".join((asked.variant, *asked.settings)))
@@ -47,7 +47,7 @@ def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_row_names_the_rules_the_most_violated_first(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path)]) == ENVIRONMENT
-    rows = re.sub(r"\n {30,}", " ", capsys.readouterr().out)  # what was too long for a line
+    rows = re.sub(r"\n {30,}", " ", capsys.readouterr().out)  # join wrapped lines
     lines = {" ".join(line.split()[:1]): line for line in rows.splitlines()}
     assert lines["broken"].split(maxsplit=3) == ["broken", "FAIL", "2", "2 × duplicate charge"]
     assert lines["fencing=on"].endswith("2 × unexpected charge, 1 × duplicate charge, 1 × missed charge")
@@ -56,17 +56,17 @@ def test_a_row_names_the_rules_the_most_violated_first(tmp_path: Path, capsys: p
     assert "not met: " in lines["watchdog=on"]
 
 
-def test_the_document_names_them_too(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_json_report_names_the_violated_rules(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path), "--json"])
     rules = {row["changed"]: row["rules"] for row in json.loads(capsys.readouterr().out)["rows"]}
     assert rules["broken"] == {"duplicate_charge": 2}
     assert list(rules["fencing=on"]) == ["strange_charge", "duplicate_charge", "missed_charge"]
 
 
-def test_the_document_has_the_table_that_is_shown(
+def test_json_report_has_the_displayed_table(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Who writes at QUORUM passes, whoever is read."""
+    """QUORUM writes pass with any read level."""
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
         toggles = choose(incident.card, asked.variant, asked.settings)
@@ -106,7 +106,7 @@ def test_the_document_has_the_table_that_is_shown(
 
 
 @pytest.mark.parametrize(("command", "told"), [("matrix", "fencing=on "), ("pair", "✗ broken FAIL, fixed ERROR")])
-def test_verdicts_stand_when_a_later_run_finds_no_room(
+def test_earlier_verdicts_survive_a_later_environment_failure(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], command: str, told: str
 ) -> None:
     runs: list[RunOptions] = []
@@ -126,10 +126,10 @@ def test_verdicts_stand_when_a_later_run_finds_no_room(
 
 
 @pytest.mark.parametrize(("options", "scales"), [([], [1, 4, 8, 1]), (["--scale", "1"], [1, 1, 1])])
-def test_a_machine_that_gets_busy_is_not_laid_to_a_setting(
+def test_machine_load_is_not_attributed_to_a_setting(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, options: list[str], scales: list[float]
 ) -> None:
-    """The second run is stretched as it begins, and made again when its time is over before its work is done."""
+    """The second run starts with a larger scale, and is retried when it ends before its workload finishes."""
     asked_for: list[float] = []
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
@@ -143,10 +143,10 @@ def test_a_machine_that_gets_busy_is_not_laid_to_a_setting(
     assert asked_for[: len(scales)] == scales
 
 
-def test_what_was_measured_is_kept_for_debriefs(
+def test_save_stores_the_effects_for_debriefs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Here nothing cures it: every setting does harm of its own."""
+    """No fix exists here: every setting causes its own violations."""
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path / "runs"), "--save"])
     said = capsys.readouterr().out

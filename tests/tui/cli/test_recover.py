@@ -1,4 +1,4 @@
-"""`faultline recover`: what is said on which stream, and the exit codes."""
+"""`faultline recover`: output streams and exit codes."""
 
 from __future__ import annotations
 
@@ -26,9 +26,7 @@ def survivor(tmp_path: Path) -> Path:
     return tmp_path / "n3"
 
 
-def test_the_new_cluster_lies_beside_the_survivor_unless_told_otherwise(
-    survivor: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_new_cluster_defaults_to_a_sibling_directory(survivor: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["recover", str(survivor), "-n", "3"]) == 0
     told = capsys.readouterr()
     assert told.out.startswith("Recovered up to entry 1 of term 2 (keys: 1, log entries replayed: 1)\n")
@@ -50,7 +48,7 @@ def test_json_is_one_document(survivor: Path, tmp_path: Path, capfdbinary: pytes
     assert document == {"index": 1, "term": 2, "entries": 1, "keys": 1, "cut_bytes": 0, "nodes": ["n1"]}
 
 
-def test_what_is_no_node_or_damaged_is_refused_in_one_line(
+def test_invalid_or_damaged_directory_is_a_one_line_error(
     survivor: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["recover", str(tmp_path / "nowhere")]) == 2

@@ -1,4 +1,4 @@
-"""What `faultline replay` opens: a recording, or a repro whose run becomes one."""
+"""`faultline replay` with recordings and repros."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Pat
     assert playback.length_us == outcome.virtual_us
 
 
-async def test_a_run_that_is_not_the_recorded_one_is_shown_and_said(tmp_path: Path) -> None:
+async def test_diverged_repro_opens_with_a_warning(tmp_path: Path) -> None:
     repro = msgspec.structs.replace(repro_of(run(FAILING)), trace_hash="0" * 32)
     file = tmp_path / "repro.json"
     file.write_bytes(written(repro))
@@ -46,19 +46,19 @@ async def test_a_run_that_is_not_the_recorded_one_is_shown_and_said(tmp_path: Pa
 @pytest.mark.parametrize(
     ("data", "words"), [(b"", "not a recording"), (b"{}", "not a faultline repro"), (b"[1]", "not a recording")]
 )
-def test_a_file_that_is_neither_is_refused(tmp_path: Path, data: bytes, words: str) -> None:
+def test_unrecognized_file_is_rejected(tmp_path: Path, data: bytes, words: str) -> None:
     file = tmp_path / "file"
     file.write_bytes(data)
     with pytest.raises(UsageError, match=words):
         opened(str(file))
 
 
-def test_a_file_that_cannot_be_read_is_refused(tmp_path: Path) -> None:
+def test_unreadable_file_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="cannot read"):
         opened(str(tmp_path / "missing"))
 
 
-def test_chapters_are_listed_and_nothing_is_shown(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_chapters_are_listed_without_the_dashboard(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["replay", DRILL, "--chapters", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert found["chapters"][1]["said"][0] == "partition n1,n2 | n3,n4,n5"
@@ -72,13 +72,13 @@ def test_chapters_are_listed_and_nothing_is_shown(tmp_path: Path, capsys: pytest
     assert "playback stops there" in capsys.readouterr().err, "what is missing is said"
 
 
-def test_json_is_for_chapters(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_json_requires_chapters(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["replay", DRILL, "--json"]) == 2
     assert run_command(["replay", str(tmp_path), "--chapters"]) == 2
     assert "--chapters needs a recording" in capsys.readouterr().err
 
 
-def test_a_recording_is_told_in_sentences_with_their_times(capsys: pytest.CaptureFixture[str]) -> None:
+def test_lines_prints_timestamped_sentences(capsys: pytest.CaptureFixture[str]) -> None:
     assert run_command(["replay", DRILL, "--lines"]) == 0
     told = capsys.readouterr().out
     assert told.replace("\n", "").isprintable()

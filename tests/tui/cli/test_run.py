@@ -1,4 +1,4 @@
-"""`faultline run`: what it asks of the runner, and what it says beforehand."""
+"""`faultline run`: the options passed to the runner, and the notices printed before the run."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 @pytest.fixture
 def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
-    """What runs were asked for; none is made."""
+    """Record the requested runs without executing them."""
     heard: list[RunOptions] = []
     outcome = judge(load("stale-lock-holder"), stale_lock_run(tmp_path / "run", TWICE), 1.0)
 
@@ -37,13 +37,13 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
 @pytest.mark.parametrize(
     ("slug", "scale"), [("election-storm", 0.5), ("2pc-in-doubt", 60.0), ("stale-lock-holder", 1.0)]
 )
-def test_exact_is_the_report_s_own_times(slug: str, scale: float, asked: list[RunOptions], tmp_path: Path) -> None:
+def test_exact_uses_the_original_timing(slug: str, scale: float, asked: list[RunOptions], tmp_path: Path) -> None:
     run(["run", slug, "--exact", "--runs", str(tmp_path)])
     run(["run", slug, "--runs", str(tmp_path)])
     assert [each.scale for each in asked] == [scale, 1.0]
 
 
-def test_exact_and_a_scale_do_not_go_together(
+def test_exact_conflicts_with_scale(
     asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["run", "election-storm", "--exact", "--scale", "2", "--runs", str(tmp_path)]) == USAGE
@@ -51,11 +51,15 @@ def test_exact_and_a_scale_do_not_go_together(
     assert asked == []
 
 
-def test_a_backend_that_is_not_used_is_told(
-    asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+def test_unused_backend_is_reported(
+    asked: list[RunOptions],
+    tmp_path: Path,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+    refused_port: int,
 ) -> None:
     monkeypatch.setattr("scenarios.run.external_servers.ask", lambda questions: dict.fromkeys(questions, ProbeResult()))
-    elsewhere = ["--backend", "redis=redis://127.0.0.1:1/0", "--runs", str(tmp_path)]
+    elsewhere = ["--backend", f"redis=redis://127.0.0.1:{refused_port}/0", "--runs", str(tmp_path)]
     run(["run", "stale-lock-holder", "--variant", "canonical", *elsewhere])
     assert "--backend redis is not used" in capsys.readouterr().err
     run(["run", "stale-lock-holder", *elsewhere])
@@ -64,25 +68,23 @@ def test_a_backend_that_is_not_used_is_told(
 
 
 @pytest.mark.parametrize(("late_ms", "scale"), [(0.1, 1), (20.0, 1), (20.1, 2), (70.0, 4), (5_000.0, 16)])
-def test_a_machine_that_wakes_late_wants_longer_incidents(late_ms: float, scale: int) -> None:
+def test_scale_grows_with_the_wake_up_delay(late_ms: float, scale: int) -> None:
     assert incident_scale(late_ms) == scale
 
 
 @pytest.mark.parametrize(
     ("late_ms", "share", "scale"), [(0.1, 1.0, 1), (4.0, 0.3, 1), (30.0, 0.3, 2), (12.0, 0.1, 4), (5_000.0, 0.1, 8)]
 )
-def test_what_a_machine_wants_goes_by_who_wakes_late_and_who_gets_no_core(
-    late_ms: float, share: float, scale: int
-) -> None:
+def test_scale_depends_on_wake_up_delay_and_cpu_share(late_ms: float, share: float, scale: int) -> None:
     assert scale_for(late_ms, share) == scale
 
 
 @pytest.mark.parametrize(("share", "scale"), [(1.0, 1), (0.5, 1), (0.3, 2), (0.15, 4), (0.05, 8)])
-def test_an_incident_with_much_to_do_is_stretched_by_what_it_lacks(share: float, scale: int) -> None:
+def test_cpu_heavy_incident_is_scaled_by_its_cpu_shortfall(share: float, scale: int) -> None:
     assert scale_for(0.1, share, 0.5) == scale
 
 
-def test_on_a_busy_machine_all_times_are_stretched_unless_a_scale_is_asked_for(
+def test_busy_machine_raises_the_scale_unless_it_is_given(
     asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("tui.cli.incident.scale_here", lambda _: 4)

@@ -1,4 +1,4 @@
-"""A run of an incident is told while it goes on, and judged as ever."""
+"""`faultline run --lines` announces a run's progress and reports its verdict."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from tui.cli import run
 pytestmark = pytest.mark.processes
 
 
-def test_a_run_is_told_and_judged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_run_is_announced_and_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["run", "stale-lock-holder", "--lines", "--seed", "7", "--runs", str(tmp_path)]) == 1
     told = capsys.readouterr().out.splitlines()
     assert all(line.isascii() and line.isprintable() and line[0] != " " for line in told)
-    # Longer than 2.5 seconds where the machine is busy and all times are stretched.
+    # Longer than 2.5 seconds if the machine is busy and the run is scaled.
     assert re.search(r"broken: w1 is paused for [\d.]+ seconds: w1 holds all ten locks", "\n".join(told))
     assert any(line.startswith("stale-lock-holder, broken, FAIL, 10 violations") for line in told)
 
 
-def test_a_wrong_setting_starts_nothing(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_setting_starts_nothing(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["run", "stale-lock-holder", "--lines", "--set", "fencing=perhaps", "--runs", str(tmp_path)]) == 2
     assert run(["run", "stale-lock-holder", "--lines", "--json"]) == 2
     assert capsys.readouterr().out == ""

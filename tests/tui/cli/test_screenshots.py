@@ -1,4 +1,4 @@
-"""`faultline screenshots`: pictures from recordings, and one line where there is none."""
+"""`faultline screenshots`: output files and errors."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def recordings(folder: Path, *names: str) -> str:
     return str(folder)
 
 
-def test_a_picture_is_made_from_the_recording_that_is_there(tmp_path: Path) -> None:
+def test_screenshot_reuses_an_existing_recording(tmp_path: Path) -> None:
     out = tmp_path / "made" / "here"
     arguments = ["screenshots", "--only", "raft", "--recordings", recordings(tmp_path, "cut"), "--out", str(out)]
     assert run(arguments) == GOOD
@@ -29,7 +29,7 @@ def test_a_picture_is_made_from_the_recording_that_is_there(tmp_path: Path) -> N
     assert "RAFT LOGS" in (out / "raft.svg").read_text(encoding="utf-8").replace("&#160;", " ")
 
 
-def test_a_run_that_never_shows_it_makes_no_picture(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_recording_without_the_required_state_is_an_error(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     arguments = [
         "screenshots",
         "--only",
@@ -45,7 +45,7 @@ def test_a_run_that_never_shows_it_makes_no_picture(tmp_path: Path, capsys: pyte
 
 
 @pytest.mark.processes
-def test_a_picture_of_an_incident_is_made_from_a_pair_that_is_run(tmp_path: Path) -> None:
+def test_incident_screenshot_runs_a_pair_once(tmp_path: Path) -> None:
     arguments = [
         "screenshots",
         "--only",
@@ -55,7 +55,7 @@ def test_a_picture_of_an_incident_is_made_from_a_pair_that_is_run(tmp_path: Path
         "--out",
         str(tmp_path / "out"),
     ]
-    for _ in range(2):  # the second time from what was kept
+    for _ in range(2):  # the second run reuses the saved pair
         assert run(arguments) == GOOD
     assert sorted(path.name for path in (tmp_path / "out").iterdir()) == ["incident.png", "incident.svg"]
     svg = (tmp_path / "out" / "incident.svg").read_text(encoding="utf-8").replace("&#160;", " ")
@@ -64,12 +64,12 @@ def test_a_picture_of_an_incident_is_made_from_a_pair_that_is_run(tmp_path: Path
     assert len(list((tmp_path / "kept" / "runs").iterdir())) == 2
 
 
-def test_an_unknown_picture_names_those_there_are(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_screenshot_error_lists_the_names(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert run(["screenshots", "--only", "sunset", "--out", str(tmp_path)]) == USAGE
     assert "'healthy'" in capsys.readouterr().err
 
 
-def test_a_missing_package_is_said_before_anything_is_recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_package_is_reported_before_recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def missing(name: str) -> object:
         raise EnvironmentFailed(f"pictures need {name}")
 
@@ -79,7 +79,7 @@ def test_a_missing_package_is_said_before_anything_is_recorded(tmp_path: Path, m
     assert not (tmp_path / "out").exists()
 
 
-def test_a_picture_of_the_debugger_needs_no_recording(tmp_path: Path) -> None:
+def test_debugger_screenshot_needs_no_recording(tmp_path: Path) -> None:
     assert run(["screenshots", "--only", "debug", "--out", str(tmp_path)]) == GOOD
     svg = (tmp_path / "debug.svg").read_text(encoding="utf-8").replace("&#160;", " ")
     assert "n1 is a stale leader" in svg

@@ -1,4 +1,4 @@
-"""A script is played line by line, in order, each not before its time."""
+"""Script lines are submitted in order, and never early."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tui.cli.script_player import derive_interactive_verdict, is_cluster_ready, 
 
 
 class Timed(FakeSession):
-    """When each line came, by the running loop's clock."""
+    """Records the event loop time at which each line is submitted."""
 
     def __init__(self, *, observer: bool = False) -> None:
         super().__init__(observer=observer)
@@ -31,7 +31,7 @@ class Timed(FakeSession):
 SCRIPT = parse_script_lines("at 0.02 heal\nat 0 pause leader 2s\nat 0.01 cut leader|rest\n")
 
 
-async def test_lines_come_in_the_order_of_their_times_and_not_before_them() -> None:
+async def test_lines_are_submitted_in_order_and_not_early() -> None:
     session = Timed()
     zero_s = asyncio.get_running_loop().time()
     await play(session, ScriptTracker(SCRIPT), zero_s)
@@ -39,18 +39,18 @@ async def test_lines_come_in_the_order_of_their_times_and_not_before_them() -> N
     assert all(at_s >= zero_s + due_s for at_s, due_s in zip(session.times_s, (0.0, 0.01, 0.02), strict=True))
 
 
-async def test_what_is_late_is_played_at_once_and_nothing_is_left_out() -> None:
+async def test_overdue_lines_are_submitted_at_once() -> None:
     session = Timed()
     await play(session, ScriptTracker(SCRIPT), asyncio.get_running_loop().time() - 3_600)
     assert len(session.asked) == 3
 
 
-async def test_a_seat_without_a_say_ends_the_play() -> None:
+async def test_rejected_submission_stops_the_script() -> None:
     with pytest.raises(UsageError, match="observes"):
         await play(Timed(observer=True), ScriptTracker(SCRIPT), 0.0)
 
 
-def test_time_zero_needs_every_node_up_and_heard_and_one_that_leads() -> None:
+def test_time_zero_requires_all_nodes_reporting_and_a_leader() -> None:
     assert not is_cluster_ready(EMPTY)
     assert not is_cluster_ready(sample_views.fresh())
     assert not is_cluster_ready(sample_views.no_leader())

@@ -1,4 +1,4 @@
-"""Whoever waits long for a sweep is told once what would make it shorter."""
+"""A long sweep suggests `faultline compile` once."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.cli import sim
     ("state", "seeds", "told"),
     [(native.NONE, 100_000, 1), (native.NONE, 150, 0), (native.USED, 100_000, 0), (native.OFF, 100_000, 0)],
 )
-def test_a_long_sweep_is_worth_compiling_for(
+def test_long_sweep_suggests_compiling(
     state: str, seeds: int, told: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(native, "STATE", state)

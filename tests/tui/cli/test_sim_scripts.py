@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from itertools import product
 
 import pytest
 
@@ -11,6 +10,7 @@ from cluster.sweep import seeds as sweep
 from cluster.telemetry.script import expectation
 from tests import known_commands
 from tests.known_scripts import CONDITIONS, KNOWN_SCRIPTS, NODES, TIMINGS, WINDOWS, KnownScript, sample
+from tests.marks import exhaustive_except
 from tui.cli import run
 
 SAMPLE = sample(30)
@@ -37,7 +37,9 @@ def outcomes(report):
     return [entry["outcome"] for entry in report["script"]]
 
 
-@pytest.mark.parametrize(("condition", "window", "timing"), list(product(CONDITIONS, WINDOWS, TIMINGS)))
+@pytest.mark.parametrize("condition", CONDITIONS)
+@pytest.mark.parametrize("timing", TIMINGS)
+@pytest.mark.parametrize("window", exhaustive_except(WINDOWS, ["400ms"]))
 def test_every_expectation_has_its_known_outcome(sim, condition, window, timing):
     """Expectations do not affect each other, so all those of one condition share a run."""
     scripts = [
@@ -48,11 +50,13 @@ def test_every_expectation_has_its_known_outcome(sim, condition, window, timing)
         known.check_entry(entry)
 
 
-@pytest.mark.parametrize(
-    "known",
-    [pytest.param(known, marks=() if known in SAMPLE else pytest.mark.slow) for known in KNOWN_SCRIPTS],
-    ids=str,
-)
+def tier_marks(known):
+    if known not in SAMPLE:
+        return pytest.mark.slow
+    return () if known in SAMPLE[:10] else pytest.mark.exhaustive
+
+
+@pytest.mark.parametrize("known", [pytest.param(known, marks=tier_marks(known)) for known in KNOWN_SCRIPTS], ids=str)
 def test_known_script_has_its_exit_code(sim, known):
     code, report = sim(known.text, "--calm", seeds=str(KNOWN_SCRIPTS.index(known)))
     known.check_report(report, code)
@@ -127,7 +131,10 @@ def test_wipe_empties_the_disk(sim):
 
 
 def test_wiped_follower_catches_up(sim):
-    script = "at 0 transfer n1\nat 0.5 put pet zebra\nat 1 crash n3\nat 2 wipe n3\nat 3 restart n3\nat 5 transfer n3\nat 6 get pet"
+    script = (
+        "at 0 transfer n1\nat 0.5 put pet zebra\nat 1 crash n3\nat 2 wipe n3\n"
+        "at 3 restart n3\nat 5 transfer n3\nat 6 get pet"
+    )
     code, report = sim(script, "--calm", seeds="0..2")
     assert (code, report["script"][-1]["values"]) == (0, [{"value": "zebra", "count": 3}])
     assert report["script"][-2]["counts"] == {"done": 3}

@@ -1,4 +1,4 @@
-"""A run in words: nothing is claimed that was not measured, and nothing bad is left out."""
+"""Text summaries report every problem and never claim an unmeasured result."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def _words(*events: e.Event) -> list[str]:
     return summary(reporter.document()).splitlines()
 
 
-def test_what_was_not_measured_is_said_to_be_that() -> None:
+def test_unmeasured_values_are_labeled() -> None:
     words = _words()
     assert words[0] == "3 nodes, 3 voters, profile demo, seed 7"
     assert "ready      not measured, first leader not measured" in words
@@ -27,13 +27,13 @@ def test_what_was_not_measured_is_said_to_be_that() -> None:
     assert words[-1] == "exit       NOT CLEAN"
 
 
-def test_a_lab_that_goes_on_has_not_ended_badly() -> None:
+def test_kept_lab_is_not_an_unclean_exit() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
     assert summary({**reporter.document(), "kept": "1"}).splitlines()[-1] == "exit       none: the lab is still running"
 
 
-def test_a_good_run() -> None:
+def test_report_of_a_passing_run() -> None:
     words = _words(
         *(ready(node, 80_000) for node in ("n1", "n2", "n3")),
         role("n1", "leader", 1, 310_000),
@@ -61,7 +61,7 @@ def test_a_good_run() -> None:
     ]
 
 
-def test_a_bad_run_says_what_was_found() -> None:
+def test_report_of_a_failing_run() -> None:
     words = _words(
         e.CommandDone(5, "ada", 1, "crash n9", False, "there is no n9"),
         e.CommandDone(5, "ada", 4, "restart all", True, "no node is down", CommandOutcome.NEEDLESS),
@@ -82,7 +82,7 @@ def test_a_bad_run_says_what_was_found() -> None:
     assert "invariants 1 violation in 2 checks; unknown: log order" in words
 
 
-def test_the_farewell_is_one_line_on_what_happened() -> None:
+def test_exit_summary_is_one_line() -> None:
     assert farewell(EMPTY) == "the lab did not start"
     begun = [opened(), *up(), role("n1", "leader", 1, 10), fault(1, "pause n2", 20), ops(95_000_000, ok=7, invoked=9)]
     assert farewell(fold_all(EMPTY, begun)) == "ran 1:35 · 1 fault · 1 leader term · 7 of 9 operations ok"
@@ -93,7 +93,7 @@ def test_the_farewell_is_one_line_on_what_happened() -> None:
     )
 
 
-def test_a_lab_among_others_is_known_by_its_size_age_leader_and_faults() -> None:
+def test_lab_status_shows_size_age_leader_and_faults() -> None:
     began = fold_all(EMPTY, [opened(), *up()])
     assert at_a_glance(EMPTY) == "starting"
     assert at_a_glance(began) == "3 nodes, 0:00, no leader, no faults"
@@ -116,7 +116,7 @@ def test_partial_restart_shows_the_times_of_each_node() -> None:
     assert "fault #1   crash n1,n2,n3, from 1.0 s: n1,n2 to 2.0 s; n3 to the end" in _words(began, smaller)
 
 
-def test_farewell_counts_faults_and_terms_that_the_view_has_dropped() -> None:
+def test_exit_summary_counts_faults_and_terms_dropped_from_the_view() -> None:
     events = [opened()]
     for number in range(1, 151):
         events += [

@@ -1,4 +1,4 @@
-"""Commands that messages name can be typed as they stand."""
+"""Commands in messages use the name by which faultline was started."""
 
 from __future__ import annotations
 
@@ -9,7 +9,9 @@ import pytest
 from tui.cli import typed_commands as module
 from tui.cli.typed_commands import STARTED_AS, as_typed
 
-SAID = "faultline attach 12 sits down again; `faultline drill` begins one (faultline --help lists them). Use faultline within faultline.toml"
+MESSAGE = (
+    "faultline attach 12 reattaches; `faultline drill` (see faultline --help). Use faultline within faultline.toml"
+)
 
 
 @pytest.mark.parametrize("installed", [False, True])
@@ -20,6 +22,6 @@ def test_the_start_script_is_named_as_it_was_called(
     monkeypatch.setenv(STARTED_AS, called)
     monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
     name = shlex.quote(called) if called and not installed else "faultline"
-    assert as_typed(SAID) == (
-        f"{name} attach 12 sits down again; `{name} drill` begins one ({name} --help lists them). Use faultline within faultline.toml"
+    assert as_typed(MESSAGE) == (
+        f"{name} attach 12 reattaches; `{name} drill` (see {name} --help). Use faultline within faultline.toml"
     )

@@ -1,4 +1,4 @@
-"""What `run --watch` says when it is left: of the runs of this session and of no others, and its exit code."""
+"""The summary and exit code of `run --watch` cover only this session's runs."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def left(**runs: RunView) -> tuple[list[str], int]:
 
 
 def in_files(root: Path, *, other_faults: bool = False) -> dict[str, RunView]:
-    """The kept pair, with directories whose fault logs can be compared."""
+    """Return the saved pair, with run directories whose fault logs can be compared."""
     for side in SIDES:
         stale_lock_run(root / side, [])
     if other_faults:
@@ -44,12 +44,12 @@ def in_files(root: Path, *, other_faults: bool = False) -> dict[str, RunView]:
     return {side: changed(side, run_dir=str(root / side)) for side in SIDES}
 
 
-def test_nothing_was_run_and_nothing_is_said() -> None:
+def test_no_runs_give_no_summary() -> None:
     assert left() == ([], GOOD)
     assert leaving("another", {(SLUG, "broken"): OVER["broken"]}) == ([], GOOD)
 
 
-def test_one_side_is_a_run() -> None:
+def test_one_variant_is_reported_as_a_run() -> None:
     lines, code = left(broken=OVER["broken"])
     assert (len(lines), code) == (1, VIOLATION)
     assert lines[0].startswith(f"{SLUG} · broken · FAIL")
@@ -57,18 +57,18 @@ def test_one_side_is_a_run() -> None:
 
 
 @pytest.mark.parametrize("run", [CUT_SHORT, replace(CUT_SHORT, lost=""), RunView()])
-def test_a_run_that_was_ended_is_one_line_and_no_success(run: RunView) -> None:
+def test_stopped_run_is_reported_without_a_verdict(run: RunView) -> None:
     assert left(broken=run) == ([ENDED_LINE], UNKNOWN)
     lines, code = left(broken=run, canonical=OVER["canonical"])
     assert (lines[0], len(lines), code) == (ENDED_LINE, 2, UNKNOWN)
 
 
-def test_a_runner_that_was_lost_is_trouble_of_the_environment() -> None:
+def test_lost_runner_is_an_environment_failure() -> None:
     lines, code = left(broken=replace(CUT_SHORT, lost="the runner is gone"))
     assert (lines, code) == ([f"{SLUG} · broken · no verdict: the runner is gone"], ENVIRONMENT)
 
 
-def test_both_sides_are_a_pair(tmp_path: Path) -> None:
+def test_both_variants_are_reported_as_a_pair(tmp_path: Path) -> None:
     lines, code = left(**in_files(tmp_path))
     assert code == GOOD
     assert lines[-1].splitlines()[-1] == "✓ broken FAIL, fixed PASS, under the same faults"
@@ -78,7 +78,7 @@ def test_both_sides_are_a_pair(tmp_path: Path) -> None:
     assert lines[-1].splitlines()[-1].startswith("✗ broken PASS")
 
 
-def test_a_pair_under_different_faults_is_none(tmp_path: Path) -> None:
+def test_runs_with_different_faults_are_not_a_valid_pair(tmp_path: Path) -> None:
     lines, code = left(**in_files(tmp_path, other_faults=True))
     assert code == UNKNOWN
     assert "had different faults" in lines[-1]
@@ -99,17 +99,17 @@ def own(side: str) -> dict[str, str]:
         ({"by_hand": ("pause w1",)}, "fixed run was modified"),
     ],
 )
-def test_runs_that_are_no_pair_prove_nothing(other: dict[str, object], reason: str) -> None:
+def test_incomparable_runs_are_inconclusive(other: dict[str, object], reason: str) -> None:
     lines, code = left(broken=OVER["broken"], canonical=changed("canonical", **other))
     assert code == UNKNOWN
     assert lines[-1].startswith("✗ the two runs cannot be compared: ")
     assert reason in lines[-1]
 
 
-def test_verdicts_that_lay_there_before_are_nobodys_answer(
+def test_verdicts_from_earlier_sessions_are_ignored(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The dashboard is left in the middle of its run, an older one of the other side beside it."""
+    """The user quits during a run, while an older run of the other variant is on disk."""
 
     async def quit_early(app: FaultlineApp, session: object) -> list[object]:
         app.context.controller(IncidentsMode).runs.view = replace(

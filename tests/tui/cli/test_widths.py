@@ -1,4 +1,4 @@
-"""What is printed is as wide as the terminal, and never wider than a line can be read."""
+"""Output fits the terminal, up to a maximum readable width."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from tui.cli.wrapping import COLUMNS_MAX, wrap_report
 
 @pytest.mark.parametrize("columns", [60, 80, 200])
 @pytest.mark.parametrize("arguments", [["show", "stale-lock-holder"], ["show", "23"], ["incidents"]], ids=" ".join)
-def test_it_fits_the_terminal(
+def test_output_fits_the_terminal(
     arguments: list[str], columns: int, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("COLUMNS", str(columns))
     assert run(arguments) == 0
     lines = capsys.readouterr().out.splitlines()
-    # A link has no place to be broken at.
+    # A URL cannot be wrapped.
     assert [line for line in lines if len(line) > min(columns, COLUMNS_MAX) and len(line.split()) > 1] == []
 
 
-def test_what_is_short_enough_stays_as_it_is_and_what_is_not_goes_on_below(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_long_lines_are_wrapped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "20")
     table = "  a     b     c"
     assert wrap_report(f"{table}\n\n  - one two three four") == f"{table}\n\n  - one two three\n    four"
@@ -63,5 +63,5 @@ def test_help_fits_a_small_terminal(
     ],
     ids=["short", "beside", "below", "three columns", "two lines beside", "a command", "sentences"],
 )
-def test_help_that_is_too_wide_goes_on_below_itself(text: str, shown: str) -> None:
+def test_wide_help_wraps_with_a_hanging_indent(text: str, shown: str) -> None:
     assert folded(text, 33) == shown

@@ -1,4 +1,4 @@
-"""The picture of a witness: as wide as it may be, and every value whole."""
+"""The witness diagram fits its width without silently truncating values."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ def stale(old: str, new: str, process: str = "7") -> Witness:
     """`old` is read after `new` was written over it."""
     steps = [("write", old), ("write", new), ("read", old)]
     records = [
-        f'{{"type":"{kind}","process":"{process}{n}","f":"{f}","value":{"null" if (f, kind) == ("read", "invoke") else value}}}'
+        f'{{"type":"{kind}","process":"{process}{n}","f":"{f}",'
+        f'"value":{"null" if (f, kind) == ("read", "invoke") else value}}}'
         for n, (f, value) in enumerate(steps)
         for kind in ("invoke", "ok")
     ]
@@ -28,7 +29,7 @@ def stale(old: str, new: str, process: str = "7") -> Witness:
 
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 @pytest.mark.parametrize("digits", [1, 6, 20, 40, 90, 300])
-def test_no_value_is_cut_short(width: int, digits: int) -> None:
+def test_values_are_not_truncated(width: int, digits: int) -> None:
     old, new = "8" * digits, "9" * digits
     lines = picture(stale(old, new), width)
     assert max(map(len, lines)) <= width
@@ -38,14 +39,14 @@ def test_no_value_is_cut_short(width: int, digits: int) -> None:
     assert f"read{old}" in whole
 
 
-def test_labels_stand_in_the_lanes_where_there_is_room() -> None:
+def test_labels_appear_in_the_lanes_when_they_fit() -> None:
     narrow, wide = (picture(stale("800004", "800005" * 6), width) for width in (60, 120))
     assert "├ b read 800004 ┤" in narrow[1]
     assert "├a" in narrow[0]
     assert f"├ a write {'800005' * 6} ┤" in wide[0]
 
 
-def test_of_a_very_long_value_the_middle_is_left_out_and_that_is_said() -> None:
+def test_very_long_value_is_elided_with_a_note() -> None:
     text = " ".join(picture(stale("1" * 900, "2"), 80))
     assert f"({900 - VALUE_MAX:,} characters omitted" in re.sub(r"\s+", " ", text)
 
