@@ -1,9 +1,10 @@
-"""The keys of the stage: one of them plays the whole talk.
+"""The demo controller: steps through the presentation and manages its runs.
 
-Law 1: both runs of an incident are set up while its question stands on the screen, and each begins at its own step.
-Law 2: going back shows an earlier step and does nothing to a run; what ends a run takes a capital letter.
-Law 3: a run that does not come to what it should, or would take too long for a room, gives way to the newest pair that did, where one
-       is kept; the stage says so.
+Invariants:
+- Both runs of an incident are set up while its question is shown. Each workload starts at its own step.
+- Going back shows an earlier step without affecting a run. Shortcuts that discard a run are capital letters.
+- A run that is too slow or has an unexpected verdict is replaced by the latest good recording, if there is one, and the
+  screen reports the replacement.
 """
 
 from __future__ import annotations
@@ -28,12 +29,12 @@ from tui.shell.controller import Context, Controller
 from tui.state import UiState
 
 TICK_S = 1.0
-LATE_S = 10  # a run that has not begun by then, though its step has come, is not waited for
-LONG_S = 60  # nor does a room look on for longer: a busy machine stretches all times of a run
+LATE_S = 10  # how long to wait for a run to start after its step is reached
+LONG_S = 60  # longest run to show live; a busy machine scales up all of a run's timings
 
 
 class Runs(IncidentViewOwner, Protocol):
-    """What it needs of whoever runs incidents (`tui.modes.incidents.runs`)."""
+    """The part of `IncidentRuns` that the demo uses."""
 
     def turn_to(self, slug: str) -> None: ...
     async def run(self, slug: str, sides: tuple[str, ...], *, waits: bool = False) -> None: ...
@@ -44,20 +45,20 @@ class Runs(IncidentViewOwner, Protocol):
 
 
 class DemoController(Controller):
-    """`enter()` once, then `do(action)`."""
+    """Handles the demo's actions. Call `enter()` once before `do()`."""
 
     def __init__(self, context: Context, runs: Runs) -> None:
         super().__init__(context)
         self._runs = runs
-        self._stage = asyncio.Lock()  # held by the pair that is on it
+        self._pair_lock = asyncio.Lock()  # held by the pair of runs on screen
         self._playback = PairPlayback(runs)
-        self._pairs_requested = 0  # pairs, so far
-        self._pair_given_up = 0  # the last of them that gave way
+        self._pairs_requested = 0  # also the number of the latest request
+        self._pair_replaced = 0  # the latest request that fell back to a recording
         self._late_s = 0
         self._handlers: dict[str, Callable[[], None]] = {
             "next-step": self._next,
             "enter-stop": self._next,
-            "stops": partial(self._choose, 0),
+            "stops": partial(self._move_agenda_cursor, 0),
             "stop-up": lambda: None,
             "stop-down": lambda: None,
             "last-step": partial(self._step, -1),
@@ -78,41 +79,41 @@ class DemoController(Controller):
         return with_existing_run_choices(ui, self._store.get(IncidentView)) if ui.screen == "demo" else ui
 
     def enter(self) -> None:
-        """The talk begins: with the first question, and with the clock."""
+        """Show the first question and start the clock."""
         self._go_to_incident(0)
-        self._dashboard.begin(self._clock(), "clock")
+        self._dashboard.begin(self._run_clock(), "clock")
 
     def do(self, action: Action, key: str = "") -> None:
-        """One action of the stage. A question whether to leave is answered by any other key: no. So is an open list."""
+        """Handle an action. Any unrelated key cancels a pending quit confirmation or closes the agenda."""
         if self._demo.chosen >= 0:
-            self._from_list(action.name)
+            self._handle_agenda_action(action.name)
             return
         if action.name != "leave-stage" and self._demo.leaving:
-            self._change_stage(replace(self._demo, leaving=False))
+            self._set_state(replace(self._demo, leaving=False))
         if self._demo.stands:
             self._pause_runs(still=False)
             if action.name == "stand":
                 return
         self._handlers[action.name]()
 
-    def _change_stage(self, demo: DemoState) -> None:
+    def _set_state(self, demo: DemoState) -> None:
         self._store.act(r.StateChanged(demo))
 
-    async def _clock(self) -> None:
+    async def _run_clock(self) -> None:
         while True:
             await asyncio.sleep(TICK_S)
-            self._change_stage(replace(self._demo, left_s=self._demo.left_s - 1, gone_s=self._demo.gone_s + 1))
+            self._set_state(replace(self._demo, left_s=self._demo.left_s - 1, gone_s=self._demo.gone_s + 1))
             self.replace_failing_run()
 
     def replace_failing_run(self) -> None:
-        """Law 3, once a second."""
+        """Fall back to a recording if the current run is slow, late or has an unexpected verdict."""
         why = self._why_run_fails()
-        if why and self._pair_given_up != self._pairs_requested:
-            self._pair_given_up = self._pairs_requested
+        if why and self._pair_replaced != self._pairs_requested:
+            self._pair_replaced = self._pairs_requested
             self._dashboard.begin(self._replace_by_recording(why), "recorded")
 
     def _why_run_fails(self) -> str:
-        """What is wrong with a run whose step has come; "" for nothing."""
+        """Return the problem with a run whose step has been reached, or "" if there is none."""
         view = self._store.get(IncidentView)
         if view.card is None or view.card.slug != self._demo.slug:
             return ""
@@ -136,11 +137,11 @@ class DemoController(Controller):
         try:
             pair = await self._runs.recorded(self._demo.slug)
         except UsageError:
-            return  # the sentence on the stage says what came of it, and which key runs it again
+            return  # no recording; the narrator already reports the result and how to retry
         self._dashboard.say(f"{why}: showing a recording instead")
         self._pairs_requested += 1
-        self._pair_given_up = self._pairs_requested
-        await self._play_if_still_wanted(pair, self._pairs_requested)
+        self._pair_replaced = self._pairs_requested
+        await self._play_if_latest(pair, self._pairs_requested)
 
     # ---- steps ------------------------------------------------------------------------------------------------------
 
@@ -153,7 +154,7 @@ class DemoController(Controller):
     def _step(self, by: int) -> None:
         place = DemoState.STEPS.index(self._demo.step) + by
         if place >= 0:
-            self._change_stage(replace(self._demo, step=DemoState.STEPS[place]))
+            self._set_state(replace(self._demo, step=DemoState.STEPS[place]))
             if by > 0 and self._demo.step in SIDES:
                 self._start_side(self._demo.step)
 
@@ -163,47 +164,47 @@ class DemoController(Controller):
 
     def _pause_runs(self, *, still: bool) -> None:
         if still and not any(run.phase == "running" for run in self._store.get(IncidentView).runs.values()):
-            return  # nothing goes on that could
-        self._change_stage(replace(self._demo, stands=still))
+            return  # nothing to freeze
+        self._set_state(replace(self._demo, stands=still))
         self._playback.stand(still=still)
         self._runs.stand(still=still)
 
-    # ---- the list ---------------------------------------------------------------------------------------------------
+    # ---- agenda -----------------------------------------------------------------------------------------------------
 
-    def _choose(self, by: int) -> None:
-        """The list is open, with the cursor so many places on."""
+    def _move_agenda_cursor(self, by: int) -> None:
+        """Open the agenda if it is closed, or else move its cursor by `by` entries."""
         demo = self._demo
         chosen = demo.at if demo.chosen < 0 else demo.chosen + by
-        self._change_stage(replace(demo, chosen=max(0, min(chosen, len(demo.stops) - 1))))
+        self._set_state(replace(demo, chosen=max(0, min(chosen, len(demo.stops) - 1))))
 
-    def _from_list(self, name: str) -> None:
+    def _handle_agenda_action(self, name: str) -> None:
         if name in ("stop-up", "stop-down"):
-            self._choose(-1 if name == "stop-up" else 1)
+            self._move_agenda_cursor(-1 if name == "stop-up" else 1)
             return
         chosen = self._demo.chosen
-        self._change_stage(replace(self._demo, chosen=-1))
+        self._set_state(replace(self._demo, chosen=-1))
         if name == "enter-stop" and chosen != self._demo.at:
             self._go_to_incident(chosen - self._demo.at)
 
     # ---- incidents --------------------------------------------------------------------------------------------------
 
     def _go_to_incident(self, by: int) -> None:
-        """Another incident, or the same once more: a clean stage."""
+        """Start the incident `by` positions from the current one. 0 restarts the current incident."""
         demo = self._demo
         if not 0 <= demo.at + by < len(demo.stops):
             self._dashboard.say(
                 "this is the last incident: press q to quit" if by > 0 else "this is the first incident"
             )
             return
-        self._change_stage(replace(demo, at=demo.at + by, step=DemoState.STEPS[0], left_s=demo.each_s, leaving=False))
+        self._set_state(replace(demo, at=demo.at + by, step=DemoState.STEPS[0], left_s=demo.each_s, leaving=False))
         self._pairs_requested += 1
         self._dashboard.begin(self._set_up(self._pairs_requested), "pair")
 
-    async def _set_up(self, asked: int) -> None:
-        """Both sides of the present incident, once the pair before it has left. Of several asked for in a row only the last comes."""
+    async def _set_up(self, request: int) -> None:
+        """Set up both runs once the previous pair has stopped. Do nothing if a newer request has arrived."""
         await self._end_runs()
-        async with self._stage:
-            if asked != self._pairs_requested:
+        async with self._pair_lock:
+            if request != self._pairs_requested:
                 return
             slug = self._demo.slug
             self._runs.turn_to(slug)
@@ -212,39 +213,39 @@ class DemoController(Controller):
                 await self._play(await self._runs.recorded(slug))
                 return
             for side in self._sides_so_far():
-                self._runs.go(side)  # its step came before it was there
-            self._change_stage(replace(self._demo, clears=False))
-            await self._runs.run(slug, SIDES, waits=True)  # which forgets those before it
+                self._runs.go(side)  # its step was reached before the run existed
+            self._set_state(replace(self._demo, clears=False))
+            await self._runs.run(slug, SIDES, waits=True)  # discards the previous runs
 
     async def _end_runs(self) -> None:
-        self._change_stage(replace(self._demo, clears=True))
+        self._set_state(replace(self._demo, clears=True))
         self._playback.end()
         await self._runs.end()
 
     def _forget_ended_runs(self) -> None:
         self._runs.know(replace(self._runs.view, runs={}))
-        self._change_stage(replace(self._demo, clears=False))
+        self._set_state(replace(self._demo, clears=False))
 
     def _show_recorded_pair(self) -> None:
-        """Instead of the runs of now, where they do not come to what they should."""
+        """Replace the live runs with the latest good recording."""
         self._pairs_requested += 1
-        self._pair_given_up = self._pairs_requested  # there is nothing better to give way to
+        self._pair_replaced = self._pairs_requested  # a recording has no fallback
         self._dashboard.begin(self._show_recorded(self._pairs_requested), "recorded")
 
-    async def _show_recorded(self, asked: int) -> None:
-        await self._play_if_still_wanted(
-            await self._runs.recorded(self._demo.slug), asked
-        )  # where there is none, what runs goes on
+    async def _show_recorded(self, request: int) -> None:
+        # Without a recording this raises, and the live runs continue.
+        pair = await self._runs.recorded(self._demo.slug)
+        await self._play_if_latest(pair, request)
 
-    async def _play_if_still_wanted(self, pair: tuple[Path, Path], asked: int) -> None:
+    async def _play_if_latest(self, pair: tuple[Path, Path], request: int) -> None:
         await self._end_runs()
-        async with self._stage:
-            if asked == self._pairs_requested:
+        async with self._pair_lock:
+            if request == self._pairs_requested:
                 self._forget_ended_runs()
                 await self._play(pair)
 
     async def _play(self, pair: tuple[Path, Path]) -> None:
-        """From the present step on: what the room has seen is there at once."""
+        """Replay a pair from the current step. Runs of earlier steps appear complete immediately."""
         card = self._store.get(IncidentView).card
         scale = card.demo.scale if card is not None and card.demo is not None else 1.0
         for side in self._sides_so_far():
@@ -254,8 +255,8 @@ class DemoController(Controller):
         )
 
     def _leave(self) -> None:
-        """A run that would end is asked about as everywhere; else a key that was hit by mistake must not empty the screen."""
+        """Quit after confirmation: the shell's quit dialog if a run is active, or else a second key press."""
         if self._demo.leaving or self._store.get(IncidentView).going or self._store.get(IncidentView).waiting:
             self._dashboard.leave()
         else:
-            self._change_stage(replace(self._demo, leaving=True))
+            self._set_state(replace(self._demo, leaving=True))

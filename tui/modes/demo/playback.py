@@ -1,6 +1,6 @@
-"""A recorded pair on the stage: each side is told once more from the moment on when its step comes, at the pace at which it happened.
+"""Playback of a recorded pair of runs in the demo. Each run starts when its step is reached.
 
-Law 1: what is shown is marked as recorded, by its run directory, for as long as it is shown.
+A replayed run's directory is removed from `IncidentView.ours`, so the screen always labels it as recorded.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ PERIOD_S = 0.05
 
 
 class IncidentViewOwner(Protocol):
-    """What is known of incidents, and how it becomes known (`tui.modes.incidents.runs`)."""
+    """Holds the current `IncidentView` and publishes new ones. `IncidentRuns` implements it."""
 
     view: IncidentView
 
@@ -33,38 +33,42 @@ class IncidentViewOwner(Protocol):
 
 
 class PairPlayback:
-    """`await play(slug, pair)` returns when both sides were told, or after `end()`. `go(side)`: its step has come; until `end()`."""
+    """Replays a broken and a fixed run. `go(side)` starts one of them; `end()` stops playback and resets both."""
 
     def __init__(self, known: IncidentViewOwner) -> None:
         self._view_owner = known
         self._started = {side: asyncio.Event() for side in SIDES}
-        self._present: asyncio.Timeout | None = None  # what is played now, for as long as it may
+        self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
         self._is_paused = False
 
     def go(self, side: str) -> None:
         self._started[side].set()
 
     def stand(self, *, still: bool) -> None:
-        """Nothing goes on until it may again."""
+        """Pause or resume playback."""
         self._is_paused = still
 
     def end(self) -> None:
         self._is_paused = False
         self._started = {side: asyncio.Event() for side in SIDES}
-        if self._present is not None:
-            self._present.reschedule(asyncio.get_running_loop().time())
+        if self._cancel_scope is not None:
+            self._cancel_scope.reschedule(asyncio.get_running_loop().time())
 
     async def play(self, slug: str, pair: tuple[Path, Path], told: Collection[str] = (), pace: float = 1.0) -> None:
-        """`told`: sides that the room has seen already. `pace`: how many times as long as in the report everything takes."""
+        """Replay both runs, and return when they finish or `end()` is called.
+
+        Sides in `told` have already been presented and appear complete immediately. `pace` is the time scale to replay
+        at, regardless of the scale of the recording.
+        """
         try:
             with suppress(TimeoutError):
-                async with asyncio.timeout(None) as self._present:
+                async with asyncio.timeout(None) as self._cancel_scope:
                     await self._play(slug, pair, told, pace)
         finally:
-            self._present = None
+            self._cancel_scope = None
 
     async def _play(self, slug: str, pair: tuple[Path, Path], told: Collection[str], pace: float) -> None:
-        # Here, not above: the dashboard's first picture would wait for what few talks need.
+        # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load
         from scenarios.watch.fold import fold_all
         from scenarios.watch.opening import told_of
@@ -90,14 +94,16 @@ class PairPlayback:
             await self._started[side].wait()
         from scenarios.watch.fold import fold_all
 
-        passed_s = 0.0
+        elapsed_s = 0.0
         last_s = time.monotonic()
         while not playback.over:
             now_s = time.monotonic()
-            passed_s += 0.0 if self._is_paused else (now_s - last_s) * playback.scale / (pace or 1.0)
+            elapsed_s += 0.0 if self._is_paused else (now_s - last_s) * playback.scale / (pace or 1.0)
             last_s = now_s
-            at_once = not pace or run.ended_ns  # how its processes left is nothing to look at
-            run = fold_all(run, playback.until(sys.maxsize if at_once else playback.went_ns + round(passed_s * 1e9)))
+            skip_ahead = not pace or run.ended_ns  # fast-forward through the shutdown
+            run = fold_all(
+                run, playback.until(sys.maxsize if skip_ahead else playback.went_ns + round(elapsed_s * 1e9))
+            )
             view = self._view_owner.view
             self._view_owner.know(
                 with_differences(replace(view, runs={**view.runs, side: replace(run, stood_ns=int(self._is_paused))}))

@@ -1,4 +1,4 @@
-"""The stage of `faultline demo`: one picture for a whole room, a sentence, and the keys of whoever speaks."""
+"""The screen of `faultline demo`: one full-size pane, the narrator and the presenter's keys."""
 
 from __future__ import annotations
 

@@ -1,7 +1,4 @@
-"""What may stand in the command line of an incident's run: its processes, toggles, editors, links and failpoints.
-
-Law 1: pure: all of it is read from what is known of the run.
-"""
+"""Completion and previews for the command line of an incident run. All functions are pure."""
 
 from __future__ import annotations
 
@@ -18,72 +15,69 @@ VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "iso
 
 
 def dialect(view: IncidentView, side: str) -> Dialect:
-    """The names that the grammar knows in this run."""
+    """Return the command dialect of a run: its processes, live settings, failpoints and editors."""
     hot = {toggle.name: toggle.values for toggle in view.toggles if toggle.hot}
     return of_run(view.processes(side), hot, _failpoints(view, side), view.editors(side))
 
 
 def explained(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
-    """What could stand next, and what would come of the line as it stands."""
-    begun = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in offers(view, side, text)]
-    lines = ["  ".join(begun)] if begun else []
+    """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
+    partial = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in offers(view, side, text)]
+    lines = ["  ".join(partial)] if partial else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
     if verb is not None and verb.name in VERBS:
         lines.append(f"{verb.usage} — {verb.help}")
     if " " in text.strip():
         try:
-            said = parse(text, dialect(view, side)).predicted_effect()
-            lines = [said, *lines] if said else lines
+            effect = parse(text, dialect(view, side)).predicted_effect()
+            lines = [effect, *lines] if effect else lines
         except UsageError as error:
-            return (*hints(*lines[: bool(begun)]), PreviewLine(str(error), "warning"))
+            return (*hints(*lines[: bool(partial)]), PreviewLine(str(error), "warning"))
     return hints(*lines)
 
 
 def offers(view: IncidentView, side: str, text: str) -> list[str]:
-    """Whole lines that begin with what is written."""
-    stem, _, begun = text.rpartition(" ")
+    """Return the completions of `text`, each as a full command line."""
+    stem, _, partial = text.rpartition(" ")
     words = stem.split()
     if not words:
-        among: tuple[str, ...] = VERBS
+        candidates: tuple[str, ...] = VERBS
     elif words[0] == "set":
         named = next((toggle for toggle in view.toggles if toggle.name == words[-1]), None)
-        among = (
-            tuple(toggle.name for toggle in view.toggles)
-            if len(words) == 1
-            else named.values
-            if named is not None
-            else ()
-        )
+        if len(words) == 1:
+            candidates = tuple(toggle.name for toggle in view.toggles)
+        else:
+            candidates = named.values if named is not None else ()
     elif words[0] == "arm":
-        among = (_failpoints(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
+        candidates = (_failpoints(view, side), ACTIONS, ("2s",))[min(len(words), 3) - 1]
     elif words[0] == "type":
-        among = view.editors(side) if len(words) == 1 else ()
+        candidates = view.editors(side) if len(words) == 1 else ()
     elif words[0] in RUN_BY_NAME:
-        among = _links_with_proxy(view, side, words)
+        candidates = _links_with_proxy(view, side, words)
     else:
-        among = view.processes(side)
+        candidates = view.processes(side)
     lead = f"{stem} " if stem else ""
-    return [lead + word for word in among if word.startswith(begun) and word != begun]
+    return [lead + word for word in candidates if word.startswith(partial) and word != partial]
 
 
 def _links_with_proxy(view: IncidentView, side: str, words: list[str]) -> tuple[str, ...]:
-    """What may follow in `drop-response A > B`: those whose link has a proxy that knows calls."""
+    """Return candidates for the next word of `drop-response A > B`. Only links with an RPC proxy qualify."""
     opened = _opened(view, side)
     run = view.runs.get(side)
     clients = {member.name for member in opened.processes} if opened is not None else set()
-    ways = (
+    links = (
         [process.between for process in run.processes.values() if set(process.between) <= clients]
         if run is not None
         else []
     )
-    ways = [way for way in ways if way]
+    links = [link for link in links if link]
     match words[1:]:
         case []:
-            return tuple(dict.fromkeys(way[0] for way in ways))
+            return tuple(dict.fromkeys(link[0] for link in links))
         case [_]:
             return (">",)
         case [caller, ">"]:
-            return tuple(way[1] for way in ways if way[0] == caller)
+            return tuple(link[1] for link in links if link[0] == caller)
     return ("800ms",) if words[0] == "hold-response" and len(words) == 4 else ()
 
 

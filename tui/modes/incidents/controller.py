@@ -1,7 +1,8 @@
-"""The keys of the incident screens: what they and command lines do on the list and before the runs.
+"""The controller of the incident screens: handles keys and commands in the catalog and on the run screen.
 
-Law 1: as for the lab: nothing is claimed that was only asked; what a run answers is told when it does.
-Law 2: a key asks for the incident that stood under the cursor when it went down, whatever is still being read or runs meanwhile.
+Invariants:
+- A command is not reported as done until the run responds.
+- A key acts on the incident that was selected when it was pressed, even if loading or a run is in progress.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ WRITE_HINT = "space or enter sends the word · esc closes"
 
 
 class IncidentController(Controller):
-    """`do(action)` for the actions of the incident screens; `move`, `ask` and prompts for what they share with the lab's."""
+    """Handles the actions, cursor movement and prompts of the incident screens."""
 
     def __init__(self, context: Context, runs_dir: Path, settings: Settings | None) -> None:
         super().__init__(context)
@@ -84,7 +85,7 @@ class IncidentController(Controller):
         return self._store.ui.of(IncidentState)
 
     def publish(self, view: IncidentView) -> None:
-        """Show new facts about the incidents and their runs."""
+        """Publish a new view, and update the UI state that depends on it."""
         self._store.publish(view, after_new_view(self._store.ui, self._view, view))
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
@@ -131,13 +132,13 @@ class IncidentController(Controller):
         )
         return QuitNotice(quit_sentence(self._view), wait)
 
-    # ---- coming and going -------------------------------------------------------------------------------------------
+    # ---- navigation -------------------------------------------------------------------------------------------------
 
     def enter(self) -> None:
-        """The list; from a run, back to it. Whoever comes from the lab while an incident asks sees what it asks."""
+        """Show the catalog. When entering from another mode while a manual run waits for input, show that run."""
         running = self._view.running
         if self._store.ui.screen not in SCREENS:
-            self._store.note(last=StatusText())  # it was done to the lab
+            self._store.note(last=StatusText())  # the last action belongs to the previous mode
             if running is not None and running.asks:
                 self._store.act(IncidentItemChosen("slug", running.slug))
                 self._load_chosen_incident()
@@ -148,7 +149,7 @@ class IncidentController(Controller):
         self._dashboard.begin(self._load(), "list")
 
     def watch(self, side: str, settings: tuple[str, ...], *, without: tuple[str, ...] = ()) -> None:
-        """The dashboard was opened for this run: it begins at once."""
+        """Start one run immediately, with `settings` given as NAME=VALUE."""
 
         self._choose_first_incident()
         slug = self._state.slug
@@ -163,19 +164,19 @@ class IncidentController(Controller):
         self._dashboard.begin(begin(), "watch")
 
     def visit(self, run_dir: Path) -> None:
-        """The dashboard was opened for a run that is over."""
+        """Open a finished run from its directory."""
 
-        async def come() -> None:
+        async def open_run() -> None:
             await self.runs.load()
             await self.runs.open(run_dir)
             self._store.act(IncidentItemChosen("slug", self._view.slug))
             first = next(iter(self._view.runs))
             self._store.act(IncidentItemChosen("side", first if self._view.differences is None else SIDES[0]))
 
-        self._dashboard.begin(come(), "visit")
+        self._dashboard.begin(open_run(), "visit")
 
     def _choose_first_incident(self) -> None:
-        """The cursor stands on a line before anything is read: the next key may be on its way (law 2)."""
+        """Select an incident before the catalog has loaded, so that the next key already has a target."""
         self.runs.list_reported()
         listed = self._view.listed
         if self._state.slug not in {line.slug for line in listed}:
@@ -187,7 +188,7 @@ class IncidentController(Controller):
         await self.runs.read(self._state.slug)
 
     def back(self) -> bool:
-        """Escape: from a run to the list, from there to the lab if there is one. Returns whether it meant anything."""
+        """Go from a run to the catalog, or from the catalog to the lab if any. Return whether the screen changed."""
         if self._store.ui.zoom:
             return False
         if self._store.ui.screen == "run":
@@ -202,33 +203,33 @@ class IncidentController(Controller):
         if self._store.ui.screen != screen:
             self._store.act(r.ScreenChosen(screen, 1))
 
-    # ---- choosing ---------------------------------------------------------------------------------------------------
+    # ---- selection --------------------------------------------------------------------------------------------------
 
     def move(self, by: int) -> None:
-        """The cursor of the list, of the processes, of the toggles or of the violations, whatever pane is chosen."""
+        """Move the focused pane's cursor among incidents, settings, violations or processes."""
         ui = self._store.ui
         view = self._view
         if ui.screen == "incidents":
             if self._dashboard.pane() == "incident_card":
                 self._store.act(r.Scrolled(by))
             else:
-                self._choose("slug", tuple(line.slug for line in view.listed), by)
+                self._move_selection("slug", tuple(line.slug for line in view.listed), by)
                 self._load_chosen_incident()
         elif self._dashboard.pane() == "toggles":
-            self._choose("toggle", tuple(toggle.name for toggle in view.toggles), by)
+            self._move_selection("toggle", tuple(toggle.name for toggle in view.toggles), by)
         elif self._dashboard.pane() == "findings":
             outcome = view.runs[self._state.side].outcome if self._state.side in view.runs else None
             count = len(outcome.violations.evidence) if outcome is not None else 0
             self._store.act(IncidentItemChosen("finding", min(max(0, self._state.finding + by), max(0, count - 1))))
         else:
-            self._choose("process", view.processes(self._state.side), by)
+            self._move_selection("process", view.processes(self._state.side), by)
 
     def scroll(self, lines: int) -> None:
         """Scroll the details, whose offset counts from the top."""
         self._store.act(r.Scrolled(-lines))
 
     def turn(self, by: int) -> None:
-        """Another pane; of the two pictures only that of the chosen side is on the way."""
+        """Move the focus by `by` panes, skipping the run panel of the side that is not selected."""
         count = self._dashboard.panes()
         place = self._store.ui.pane
         for _ in range(count):
@@ -242,26 +243,24 @@ class IncidentController(Controller):
         self._load_chosen_incident()
 
     def _load_chosen_incident(self) -> None:
-        another = self._view.slug != self._state.slug
+        switched = self._view.slug != self._state.slug
         self.runs.turn_to(self._state.slug)
-        for what in (
-            ("process", "toggle") if another else ()
-        ):  # also one of the same name was that of the other incident
-            self._store.act(IncidentItemChosen(what, ""))
-        if another:
-            self._store.note(last=StatusText())  # it was done to that one
+        if switched:
+            # Selections and the last action belong to the previous incident, even where names match.
+            self._store.act(IncidentItemChosen("process", ""))
+            self._store.act(IncidentItemChosen("toggle", ""))
+            self._store.note(last=StatusText())
         self._dashboard.begin(self.runs.read(self._state.slug), "look")
 
-    def _choose(self, what: str, among: tuple[str, ...], by: int) -> None:
+    def _move_selection(self, what: str, choices: tuple[str, ...], by: int) -> None:
         now = getattr(self._state, what)
-        if among:
-            place = among.index(now) + by if now in among else 0
-            self._store.act(IncidentItemChosen(what, among[min(max(0, place), len(among) - 1)]))
+        if choices:
+            place = choices.index(now) + by if now in choices else 0
+            self._store.act(IncidentItemChosen(what, choices[min(max(0, place), len(choices) - 1)]))
 
-    # ---- doing ------------------------------------------------------------------------------------------------------
+    # ---- actions ----------------------------------------------------------------------------------------------------
 
     def do(self, action: Action, key: str = "") -> None:
-        """One action of the group "incidents"."""
         self._handlers()[action.name]()
 
     def _handlers(self) -> dict[str, Callable[[], None]]:
@@ -277,8 +276,8 @@ class IncidentController(Controller):
             "end-run": self._end,
             "side-broken": partial(self._store.act, IncidentItemChosen("side", "broken")),
             "side-canonical": partial(self._store.act, IncidentItemChosen("side", "canonical")),
-            "flip": self._turn_toggle,
-            "records": self._look_closer,
+            "flip": self._cycle_setting,
+            "records": self._drill_down,
             "let-happen": partial(self._answer, HAPPENED, "inject fault"),
             "let-be": partial(self._answer, NOTHING, "skip fault"),
             "act-pause": lambda: self._pause.open(self._state.process),
@@ -295,8 +294,8 @@ class IncidentController(Controller):
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=COMPARISON_PANE))
         self._load_chosen_incident()
 
-    def _look_closer(self) -> None:
-        """From what differs to every row, from a violation to its records."""
+    def _drill_down(self) -> None:
+        """Drill down from the comparison to all rows, or from a violation to its raw records."""
         if self._dashboard.pane() == "differences":
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=SIDES.index(self._state.side) + 1))
         elif records := self._records():
@@ -312,7 +311,7 @@ class IncidentController(Controller):
         side = self._state.side if self._state.side in sides else sides[0]
         self._show_screen("run")
         self._store.act(IncidentItemChosen("side", side))
-        self._store.note(last=StatusText())  # what was set "for the next run" is now that of this one
+        self._store.note(last=StatusText())  # "for the next run" no longer applies
         self._dashboard.begin(self.runs.run(self._state.slug, sides, by_hand=by_hand), "run")
 
     def _end(self) -> None:
@@ -324,7 +323,7 @@ class IncidentController(Controller):
         else:
             self._dashboard.begin(self.runs.end(), "end")
 
-    def _turn_toggle(self) -> None:
+    def _cycle_setting(self) -> None:
         view = self._view
         toggle = next((one for one in view.toggles if one.name == self._state.toggle), None)
         if toggle is None:
@@ -337,20 +336,20 @@ class IncidentController(Controller):
         if view.goes_on(self._state.side):
             self.ask(f"set {toggle.name} {values[0]}")
         else:
-            self._choose_next(toggle.name, values)
+            self._set_first_valid(toggle.name, values)
 
-    def _choose_next(self, toggle: str, values: tuple[str, ...]) -> None:
-        """The first of these that goes together with the other toggles: else a key could never turn past one that does not."""
-        refused = ""
+    def _set_first_valid(self, toggle: str, values: tuple[str, ...]) -> None:
+        """Set the first value that is compatible with the other settings, so that cycling never gets stuck."""
+        first_error = ""
         for value in values:
             try:
                 self._set_for_next_run(toggle, value)
             except UsageError as error:
-                refused = refused or str(error)
+                first_error = first_error or str(error)
             else:
                 break
-        if refused:
-            self._dashboard.say(refused, bad=True)
+        if first_error:
+            self._dashboard.say(first_error, bad=True)
 
     def _set_for_next_run(self, toggle: str, value: str) -> None:
         side = self._state.side
@@ -367,7 +366,7 @@ class IncidentController(Controller):
         self.ask(f"{verb} {self._state.process}")
 
     def ask(self, text: str) -> None:
-        """One line of the grammar, for the chosen run; a toggle for the next run where none goes on."""
+        """Send a command to the selected run. If no run is in progress, `set` applies to the next run."""
         view = self._view
         try:
             words = text.replace("=", " ", 1).split()
@@ -383,7 +382,7 @@ class IncidentController(Controller):
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
     def _write(self) -> None:
-        """A line from which each word goes on its way as soon as it is whole: others are to see it come."""
+        """Open a prompt that sends each word as soon as it is complete, so that other editors see it arrive."""
         if name := self._state.editor:
             self._store.act(r.PromptOpened(Prompt(WRITE_VERB, f"{name} writes:", "", hints(WRITE_HINT))))
         else:

@@ -14,7 +14,7 @@ from tui.widgets.drawing.spans import text_of
 
 
 def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
-    """What differs between two runs, a toggle as it is set, the command that repeats a run, or the card of an incident."""
+    """Return the comparison, the selected setting, the command that repeats the run, or the incident details."""
     state = ui.of(IncidentState)
     if pane == "differences" and view.differences is not None:
         return text_of(differences.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))

@@ -27,7 +27,7 @@ _FOOTER_GROUPS = (
     },
     GENERAL_KEYS,
 )
-# Keys of an incident that mean nothing while a run goes on, and those that mean something only then.
+# Actions that the footer shows only while no run is in progress, and only while one is.
 WHILE_NOTHING_RUNS = frozenset({"run-broken", "run-canonical", "run-both", "run-by-hand", "records"})
 WHILE_IT_RUNS = frozenset({"end-run", "act-pause", "act-crash", "act-restart", "act-heal", "write", "act-command"})
 
@@ -91,7 +91,8 @@ ACTIONS = (
         group="incidents",
         label="Both",
         who="runner",
-        about="Run both variants with the same seed: in parallel, or one after the other if the incident is timing-sensitive.",
+        about="Run both variants with the same seed: in parallel, "
+        "or one after the other if the incident is timing-sensitive.",
         keywords="compare the broken and fixed runs",
     ),
     Action(
@@ -229,8 +230,8 @@ ACTIONS = (
         group="incidents",
         label="Cmd",
         who="runner",
-        about="Type a command: pause, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, arm, "
-        "type, heal or set.",
+        about="Type a command: pause, crash, restart, partition, isolate, latency, loss, drop-response, "
+        "hold-response, arm, type, heal or set.",
         keywords="type a command for the run",
     ),
     Action(

@@ -34,27 +34,27 @@ def after_new_view(ui: UiState, old: IncidentView, new: IncidentView) -> UiState
 
 
 def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
-    """With its side, process, toggle and editor among those of the runs, and with what the keys there can do."""
+    """Return the UI state with valid selections and with the facts that the keys and footer depend on."""
     state = ui.of(IncidentState)
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
     going = side in incidents.going
     asks = incidents.runs[side].asks if going and side in incidents.runs else ()
     processes = incidents.processes(side)
-    # Between two runs there are no processes, and the choice stands. Until a first one works nobody knows whom it is about.
+    # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
     begun = not going or side not in incidents.runs or incidents.runs[side].went_ns > 0
     process = state.process if state.process in processes or not processes else processes[0] if begun else ""
     asked = asks[0].target if asks else ""
     if asked != state.asks and asked in processes:
         process = asked
     editors = incidents.editors(side) if going else ()
-    toggle = _chosen_toggle(state, incidents, side, going=going)
+    toggle = _selected_setting(state, incidents, side, going=going)
     return ui.changed(
         IncidentState,
         side=side,
         process=process,
         toggle=toggle.name if toggle is not None else "",
-        turn=_next_toggle_value(toggle, incidents, side, going=going),
+        turn=_setting_key_labels(toggle, incidents, side, going=going),
         editor=process if process in editors else next(iter(editors), ""),
         cold=not any(toggle.hot or not going for toggle in incidents.toggles),
         asks=asked,
@@ -64,36 +64,37 @@ def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
     )
 
 
-def _chosen_toggle(state: IncidentState, incidents: IncidentView, side: str, *, going: bool) -> Toggle | None:
-    """The chosen one, unless it is gone, or the first of those that do something.
+def _selected_setting(state: IncidentState, incidents: IncidentView, side: str, *, going: bool) -> Toggle | None:
+    """Keep the selected setting, or pick the most useful one if the selection is missing or no longer useful.
 
-    So it is when a run begins in which others can be turned, and when one is over: unless it was tried in vain, what cures comes next.
+    When a run starts, a live setting replaces one that is not live. When a run ends, the selection moves to the missing
+    part of the minimal fix, unless the user was trying an unrelated setting or the fix is complete.
     """
     begins = incidents.busy and not state.going
     ends = state.going and not incidents.busy
-    cure = dict(setting.split("=", 1) for setting in incidents.card.cure) if incidents.card is not None else {}
-    had = incidents.shown_settings(side)
-    lacking = [name for name, value in cure.items() if had.get(name) != value]
+    fix = dict(setting.split("=", 1) for setting in incidents.card.cure) if incidents.card is not None else {}
+    shown = incidents.shown_settings(side)
+    missing = [name for name, value in fix.items() if shown.get(name) != value]
     chosen = next((toggle for toggle in incidents.toggles if toggle.name == state.toggle), None)
     if chosen is not None:
-        in_vain = begins and not chosen.hot and any(toggle.hot for toggle in incidents.toggles)
-        turned = had.get(chosen.name) != getattr(chosen, side)
-        if not (in_vain or (ends and (not turned or (lacking and chosen.name in cure)))):
+        not_live = begins and not chosen.hot and any(toggle.hot for toggle in incidents.toggles)
+        modified = shown.get(chosen.name) != getattr(chosen, side)
+        if not (not_live or (ends and (not modified or (missing and chosen.name in fix)))):
             return chosen
     going = going or begins
     return min(
         incidents.toggles,
         key=lambda toggle: (
             going and not toggle.hot,
-            toggle.name not in lacking,
-            toggle.name not in cure,
+            toggle.name not in missing,
+            toggle.name not in fix,
             toggle.broken == toggle.canonical,
         ),
         default=None,
     )
 
 
-def _next_toggle_value(toggle: Toggle | None, incidents: IncidentView, side: str, *, going: bool) -> tuple[str, ...]:
+def _setting_key_labels(toggle: Toggle | None, incidents: IncidentView, side: str, *, going: bool) -> tuple[str, ...]:
     """Return the labels for what `t` would do now, longest first; none if the setting cannot be changed."""
     if toggle is None or (going and not toggle.hot):
         return ()

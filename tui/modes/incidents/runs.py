@@ -1,9 +1,10 @@
-"""The incident runs of a dashboard: loaded, started, heard, touched and ended; what is known of them is a `IncidentView`.
+"""Loads, starts, controls and stops the dashboard's incident runs, and publishes their state as `IncidentView`s.
 
-Law 1: a run is another process's: here is a seat at it, and leaving it ends it.
-Law 2: two runs go on at once unless the card says that its timers are too tight for that; then one follows the other.
-Law 3: both sides have the same seed, also when one of them is run again, or after the other.
-Law 4: whatever is asked names its incident, and what comes of it is kept with that one, whichever is looked at meanwhile.
+Invariants:
+- Each run has its own runner process. Closing the session stops the run.
+- The two variants run in parallel, unless the spec marks the incident as timing-sensitive.
+- Both variants use the same seed, also when one is rerun or started later.
+- Every request names its incident, and its results are stored with that incident whichever one is selected.
 """
 
 from __future__ import annotations
@@ -40,48 +41,53 @@ ENDED = "it was stopped early"
 
 
 class Settings(msgspec.Struct, frozen=True):
-    """What goes to every run."""
+    """Options that apply to every run."""
 
-    seed: int | None = None  # None: drawn for each pair
-    scale: float | None = None  # None: what this machine wants when a run begins
+    seed: int | None = None  # None: random for each pair
+    scale: float | None = None  # None: measured from the machine's load when a run starts
     backends: dict[str, tuple[str, ...]] = {}
 
 
 class IncidentRuns:
-    """`view` is the incident that is looked at. `changed(view)` after every change of it; `say(text, bad)` for what is told once."""
+    """Manages the incident runs of one dashboard.
+
+    `view` describes the selected incident. `changed(view)` is called after each update, and `say(text, bad)` for
+    notifications.
+    """
 
     def __init__(
         self, runs: Path, changed: Callable[[IncidentView], None], say: Callable[[str, bool], None], settings: Settings
     ) -> None:
         self.view = IncidentView()
-        self._runs = runs
+        self._runs_dir = runs
         self._changed = changed
-        self._say = say
+        self._notify = say
         self._settings = settings
         self.newest: dict[tuple[str, str], RunView] = {}  # (slug, side) -> its newest run of this session
         self._sessions: dict[str, RunSession] = {}
         self._unanswered_commands: dict[tuple[str, int], str] = {}
-        self._closing = self._is_cancelled = False
+        self._closing = False
+        self._is_cancelled = False
         self._released_sides: set[str] = set()
-        self._other_views: dict[str, IncidentView] = {}  # slug -> what is known of it, while another one is looked at
-        self._slug_read = ""  # the incident whose last runs were read since it is looked at
+        self._other_views: dict[str, IncidentView] = {}  # slug -> view, for incidents that are not selected
+        self._slug_read = ""  # the incident whose stored runs have been read since it was selected
         self._reading = asyncio.Lock()
-        self._left = asyncio.Event()  # nothing is left of the last run
+        self._idle = asyncio.Event()  # set when the previous run has shut down
         self._loaded = False
 
     def know(self, view: IncidentView) -> None:
-        """From now on this is known."""
+        """Replace and publish the current view."""
         self.view = view
         self._changed(view)
 
     def _view_of(self, slug: str) -> IncidentView:
-        """What is known of an incident, looked at or not."""
+        """Return the view of any incident, selected or not."""
         if slug == self.view.slug:
             return self.view
         return self._other_views[slug] if slug in self._other_views else self._first_view(entry(slug))
 
     def _first_view(self, found: Entry) -> IncidentView:
-        """Of an incident that nobody has looked at yet."""
+        """Build the initial view of an incident."""
         return IncidentView(
             card=card_of(found),
             expected_s=usual_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
@@ -97,17 +103,19 @@ class IncidentRuns:
             self._other_views[slug] = view
             self.know(replace(self.view, elsewhere=view if view.busy else None))
 
-    # ---- what there is ----------------------------------------------------------------------------------------------
+    # ---- catalog and stored runs ------------------------------------------------------------------------------------
 
     def list_reported(self) -> None:
-        """The list as the report has it, until `load` has read cards and verdicts."""
+        """Publish a preliminary catalog without specs or verdicts, for use until `load` finishes."""
         if not self.view.listed:
             self.know(
-                replace(self.view, listed=tuple(listed_of(Entry(row, None), self._runs, read=False) for row in rows()))
+                replace(
+                    self.view, listed=tuple(listed_of(Entry(row, None), self._runs_dir, read=False) for row in rows())
+                )
             )
 
     async def load(self) -> None:
-        """The list, with the last verdicts."""
+        """Load the catalog with the latest verdicts, once."""
         if not self._loaded:
             self._loaded = True
             listed = await asyncio.to_thread(self._read_list)
@@ -116,11 +124,11 @@ class IncidentRuns:
     def _read_list(self) -> tuple[Listed, ...]:
         known = read_all()
         for why in errors_of_unlisted(known):
-            self._say(why, True)
-        return tuple(listed_of(one, self._runs) for one in entries(known))
+            self._notify(why, True)
+        return tuple(listed_of(one, self._runs_dir) for one in entries(known))
 
     def turn_to(self, slug: str) -> None:
-        """The incident that the screens are about from now on, at once; `look` has its last runs, too."""
+        """Select an incident immediately, without reading its stored runs."""
         left = self.view
         if slug == left.slug:
             return
@@ -136,12 +144,12 @@ class IncidentRuns:
         await self.read(slug)
 
     async def read(self, slug: str) -> None:
-        """The last runs of an incident that is looked at; those of this session stay. Of many in a row only the last is read."""
+        """Read the latest stored runs of `slug` if it is still selected. Runs of this session take precedence."""
         async with self._reading:
             if slug != self.view.slug or slug == self._slug_read:
                 return
             self._slug_read = slug
-            found = await asyncio.to_thread(self._last, slug)
+            found = await asyncio.to_thread(self._read_last_runs, slug)
             now = self._view_of(slug)
             own = {side: run for side, run in now.runs.items() if not now.earlier(side)}
             self._update_view(
@@ -150,19 +158,19 @@ class IncidentRuns:
                 read=True,
             )
 
-    def _last(self, slug: str) -> dict[str, RunView]:
+    def _read_last_runs(self, slug: str) -> dict[str, RunView]:
         found = entry(slug)
         runs: dict[str, RunView] = {}
         if found.card is not None:
-            for side, last in last_runs(self._runs, slug).items():
+            for side, last in last_runs(self._runs_dir, slug).items():
                 try:
                     runs[side] = fold_all(RunView(), told_of(found.card, last.run_dir))
                 except FaultlineError as error:
-                    self._say(f"{last.run_dir}: {error}", True)
+                    self._notify(f"{last.run_dir}: {error}", True)
         return runs
 
     async def show(self, *run_dirs: Path) -> None:
-        """Finished runs of one incident, wherever they lie. Raises `UsageError` for a directory that is none."""
+        """Show finished runs of one incident. Raise `UsageError` if a path is not a run directory."""
         found = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
         slug = found[0][0].slug
         self.turn_to(slug)
@@ -171,13 +179,13 @@ class IncidentRuns:
         self._update_view(slug, runs={side: run for _, side, run in found}, chosen={}, by_hand=(), ours=ours)
 
     async def open(self, run_dir: Path) -> None:
-        """A finished run, and beside it the one to compare it with. Raises `UsageError` for a directory that is none."""
+        """Show a finished run beside its counterpart, if any. Raise `UsageError` if it is not a run directory."""
         other = await asyncio.to_thread(other_side, run_dir)
         await self.show(run_dir, *([] if other is None else [other]))
 
     async def recorded(self, slug: str) -> tuple[Path, Path]:
-        """The newest pair that came out as it should. Raises `UsageError` where none is kept."""
-        pair = await asyncio.to_thread(last_good_pair, self._runs, slug)
+        """Return the latest stored pair with the expected verdicts. Raise `UsageError` if there is none."""
+        pair = await asyncio.to_thread(last_good_pair, self._runs_dir, slug)
         if pair is None:
             raise UsageError(f"no recorded runs of {slug}: record them with faultline demo --rehearse")
         return pair
@@ -185,8 +193,8 @@ class IncidentRuns:
     # ---- runs -------------------------------------------------------------------------------------------------------
 
     def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
-        """For the next run of a side. Raises `UsageError` for what makes no sense."""
-        card = _built_card(slug)
+        """Change a setting for a side's next run. Raise `UsageError` if the setting or combination is invalid."""
+        card = _implemented_spec(slug)
         view = self._view_of(slug)
         name, wanted = setting(card, f"{toggle}={value}")
         chosen = {**view.cure_begun(side, name), **view.chosen.get(side, {}), name: wanted}
@@ -202,24 +210,25 @@ class IncidentRuns:
         waits: bool = False,
         without: tuple[str, ...] = (),
     ) -> None:
-        """Run these sides, at once if they may; returns when they are over. `by_hand`: it asks where a fault would land.
+        """Run the given sides, in parallel if the spec allows it, and return when they have finished.
 
-        `waits`: for a room: until `go`, and no quicker than can be followed there. `without`: see `RunOptions`.
+        `by_hand` prompts at each injection point. `waits` holds each workload until `go` and uses at least the demo's
+        time scale. For `without`, see `RunOptions`.
         """
         wanted = [side for side in SIDES if side in sides]
         if self.view.running is not None and self.view.running.leaves:
-            await self._left.wait()  # whoever has read a verdict is not refused for that
+            await self._idle.wait()  # the previous run has its verdict and is only shutting down
         if (running := self.view.running) is not None:
             if running.slug == slug:
                 raise UsageError("a run is in progress: press s to stop it")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
-        card = _built_card(slug)
+        card = _implemented_spec(slug)
         chosen = self._view_of(slug).chosen
         if by_hand or len(wanted) == len(SIDES):
-            self._forget_what_was_tried(slug)
+            self._reset_tried_settings(slug)
         answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).deeds_to_repeat
         if by_hand and not self._has_faults(slug, wanted[0], card):
-            self._update_view(slug, chosen=chosen)  # nothing runs: what was tried stays
+            self._update_view(slug, chosen=chosen)  # nothing runs, so restore the settings
             raise UsageError("no fault to inject: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
@@ -235,10 +244,12 @@ class IncidentRuns:
             else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
         )
         groups = [[side] for side in wanted] if card.scenario.alone else [wanted]
-        self._left.clear()
+        self._idle.clear()
         try:
-            scale = max(await self._scale(card, least), card.demo.scale if waits and card.demo is not None else 0.0)
-            measured = {side: await asyncio.to_thread(expected_s, self._runs, slug, side, scale) for side in wanted}
+            scale = max(
+                await self._choose_scale(card, least), card.demo.scale if waits and card.demo is not None else 0.0
+            )
+            measured = {side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in wanted}
             self._update_view(
                 slug, expected_s=usual_s(card, scale) | {side: about_s for side, about_s in measured.items() if about_s}
             )
@@ -258,42 +269,42 @@ class IncidentRuns:
                             f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items()
                         )
                         own = replace(asked, variant=side, settings=settings)
-                        tasks.create_task(self._run_side(side, RunRequest(slug, own, str(self._runs))))
-            await self._tell_if_busy(slug, card, scale)
+                        tasks.create_task(self._run_side(side, RunRequest(slug, own, str(self._runs_dir))))
+            await self._warn_if_overloaded(slug, card, scale)
         finally:
             self._update_view(slug, going=(), waiting=())
-            self._left.set()
+            self._idle.set()
 
-    def _forget_what_was_tried(self, slug: str) -> None:
-        """What one setting alone comes to was seen: it does not stay in the way of who wants to see the incident again."""
+    def _reset_tried_settings(self, slug: str) -> None:
+        """Reset changed settings that have already been run, so that the next run reproduces the incident."""
         known = self._view_of(slug)
         self._update_view(slug, chosen={side: chosen for side, chosen in known.chosen.items() if not known.tried(side)})
 
     def _has_faults(self, slug: str, side: str, card: Card) -> bool:
-        """Whether any fault of the card would land in the next run of a side."""
+        """Return whether a side's next run would inject any of the spec's faults."""
         settings = (f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
         return any(holds(fault.when, choose(card, side, settings)) for fault in card.fault)
 
-    async def _scale(self, card: Card, least: float) -> float:
-        """The same for both sides of a pair; `least`: what the last ones have shown to be needed."""
+    async def _choose_scale(self, card: Card, least: float) -> float:
+        """Return the time scale for both sides. A measured scale is at least `least`, which earlier runs needed."""
         if self._settings.scale is not None:
             return self._settings.scale
         scale = max(least, float(await asyncio.to_thread(scale_here, card.scenario.core_share)))
         if scale > 1:
-            self._say(stretched_times_notice(scale), False)
+            self._notify(stretched_times_notice(scale), False)
         return scale
 
-    async def _tell_if_busy(self, slug: str, card: Card, scale: float) -> None:
-        """Of a pair that did not come out as it should."""
+    async def _warn_if_overloaded(self, slug: str, card: Card, scale: float) -> None:
+        """Warn if a pair had unexpected verdicts and the machine's load may be the cause."""
         found = self._view_of(slug).pair
         if found is None or [outcome.verdict for outcome in found] == ["FAIL", "PASS"]:
             return
         if why := await asyncio.to_thread(busier_since, scale, card.scenario.core_share):
-            self._say(why, True)
+            self._notify(why, True)
 
     async def _run_side(self, side: str, request: RunRequest) -> None:
         known = self._view_of(request.slug)
-        if self._closing or side not in known.waiting:  # it was called off
+        if self._closing or side not in known.waiting:  # cancelled while queued
             return
         self._update_view(
             request.slug, waiting=tuple(one for one in known.waiting if one != side), going=(*known.going, side)
@@ -308,13 +319,13 @@ class IncidentRuns:
                 session.ask(GO)
             async for batch in session.news():
                 run = fold_all(run, batch)
-                self._handle_news(side, batch)
+                self._handle_events(side, batch)
                 self._store_run(request.slug, side, run)
             if run.outcome is None:
                 self._store_run(request.slug, side, replace(run, lost=ENDED, asks=()))
         except FaultlineError as error:
             self._store_run(request.slug, side, replace(run, lost=str(error), asks=()))
-            self._say(f"{variant_name(side)}: {error}", True)
+            self._notify(f"{variant_name(side)}: {error}", True)
         finally:
             await self._close_session(side)
             self._update_view(
@@ -333,14 +344,14 @@ class IncidentRuns:
             await session.close()
             self._sessions.pop(side, None)
 
-    def _handle_news(self, side: str, batch: tuple[News, ...]) -> None:
+    def _handle_events(self, side: str, batch: tuple[News, ...]) -> None:
         for one in batch:
             match one:
                 case Answered(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
                     asked = self._unanswered_commands.pop((side, request))
-                    self._say(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
+                    self._notify(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
                 case Judged(outcome=outcome):
-                    again = listed_of(entry(outcome.slug), self._runs)
+                    again = listed_of(entry(outcome.slug), self._runs_dir)
                     self.know(
                         replace(
                             self.view,
@@ -349,7 +360,7 @@ class IncidentRuns:
                     )
 
     def ask(self, slug: str, side: str, text: str) -> None:
-        """One line of the grammar for a run that goes on. Raises `UsageError` when there is none."""
+        """Send a command to a run. Raise `UsageError` unless the run is in progress."""
         known = self._view_of(slug)
         if side not in self._sessions and side in (*known.going, *known.waiting):
             raise UsageError(f"the {variant_name(side)} run is still starting")
@@ -358,19 +369,19 @@ class IncidentRuns:
         self._unanswered_commands[side, self._sessions[side].ask(text)] = text
 
     def go(self, side: str) -> None:
-        """The workload of a run that waits begins: now, or as soon as everything of it is up."""
+        """Start the workload of a waiting run, now or as soon as its processes are ready."""
         self._released_sides.add(side)
         if side in self._sessions:
             self._sessions[side].ask(GO)
 
     def stand(self, *, still: bool) -> None:
-        """Whatever of a talk goes on stands still as a whole, or goes on."""
+        """Freeze or resume all runs whose workload is in progress."""
         for side, run in self.view.runs.items():
             if side in self._sessions and run.phase == "running":
                 self._sessions[side].ask(STAND if still else GO_ON)
 
     def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
-        """(where it stands, the line) of every record behind a violation, as they lie in the files."""
+        """Return the location and raw text of each record behind a violation."""
         outcome = self.view.runs[side].outcome if side in self.view.runs else None
         if outcome is None or not outcome.violations.evidence:
             return []
@@ -378,7 +389,7 @@ class IncidentRuns:
         return [(where, raw_line(Path(outcome.run_dir), where)) for where in evidence.records]
 
     async def end(self) -> None:
-        """End what runs, or is just being started; what was to follow does not."""
+        """Stop active and starting runs, and cancel queued ones."""
         self._is_cancelled = True
         self._released_sides = set()
         if (running := self.view.running) is not None:
@@ -392,11 +403,11 @@ class IncidentRuns:
 
 
 def usual_s(card: Card, scale: float) -> dict[str, float]:
-    """For how long each side usually works, where that was measured."""
+    """Return each side's typical workload duration at `scale`, where the spec records one."""
     return {side: about_s * scale for side, about_s in zip(SIDES, card.scenario.usual_s, strict=True) if about_s}
 
 
-def _built_card(slug: str) -> Card:
+def _implemented_spec(slug: str) -> Card:
     found = entry(slug)
     if found.card is None:
         raise UsageError(found.wrong or "this incident is not implemented yet")
@@ -415,7 +426,7 @@ def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
 
 
 def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
-    """A line of the list. `read`: its card and its runs were looked for."""
+    """Build a catalog entry. `read` is false if the spec and the stored runs have not been read yet."""
     row = found.row
     last = last_runs(runs, found.row.slug) if found.card is not None else {}
     return Listed(

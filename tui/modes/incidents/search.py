@@ -1,4 +1,4 @@
-"""What `/` leads to on the list of incidents: the first one that has every word, while they are written."""
+"""Incremental search in the incident catalog: selects the first incident that matches every typed word."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from tui.state import Prompt, hints
 
 SEARCH_VERB = "incident:"
 SEARCH_HINT = "Search by number, name, title, family or fix. enter selects the match."
-_NAMED = 3  # of those that are found, beside the number of the others
+_MATCHES_SHOWN = 3  # matches to name; the rest are counted
 
 
 class IncidentSearch:
-    """`go_to(slug)` moves the cursor of the list."""
+    """The search prompt. `go_to(slug)` moves the catalog's cursor."""
 
     def __init__(self, store: Store, go_to: Callable[[str], None]) -> None:
         self._store = store
@@ -28,7 +28,7 @@ class IncidentSearch:
         self._store.act(r.PromptOpened(Prompt(SEARCH_VERB, "/", "", hints(SEARCH_HINT))))
 
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
-        """A key in its line."""
+        """Handle a key press in the prompt."""
         if key == "enter":
             self._store.act(r.PromptClosed())
             return
@@ -37,22 +37,22 @@ class IncidentSearch:
         if typed is None or typed.value == prompt.value:
             return
         found = [
-            line.slug for line in self._store.get(IncidentView).listed if _has_all(line, typed.value.lower().split())
+            line.slug for line in self._store.get(IncidentView).listed if _matches(line, typed.value.lower().split())
         ]
         if typed.value.strip() and found and self._store.ui.of(IncidentState).slug != found[0]:
             self._go_to(found[0])
-        self._store.act(r.PromptOpened(replace(typed, preview=hints(_told(typed.value, found)))))
+        self._store.act(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, found)))))
 
 
-def _has_all(line: Listed, words: list[str]) -> bool:
+def _matches(line: Listed, words: list[str]) -> bool:
     text = f"{line.n:02} {line.slug} {line.family} {line.title} {line.mechanism}".lower()
     return all(word in text for word in words)
 
 
-def _told(text: str, found: list[str]) -> str:
+def _preview_text(text: str, found: list[str]) -> str:
     if not text.strip():
         return SEARCH_HINT
     if not found:
         return f"No incident matches “{text.strip()}”."
-    more = f" and {len(found) - _NAMED} more" if len(found) > _NAMED else ""
-    return f"{', '.join(found[:_NAMED])}{more}"
+    more = f" and {len(found) - _MATCHES_SHOWN} more" if len(found) > _MATCHES_SHOWN else ""
+    return f"{', '.join(found[:_MATCHES_SHOWN])}{more}"

@@ -20,7 +20,7 @@ def quit_sentence(view: IncidentView) -> str:
 
 
 def verdicts(view: IncidentView) -> str:
-    judged = [
+    results = [
         short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
     ]
-    return f"{view.card.n:02} {', '.join(judged)}" if view.card is not None and judged else ""
+    return f"{view.card.n:02} {', '.join(results)}" if view.card is not None and results else ""

@@ -1,6 +1,7 @@
-"""What the incident screens know: the list, the incident that is looked at, and its two runs beside each other.
+"""The immutable view model of the incident screens: the catalog, the selected incident and its two runs.
 
-Law 1: frozen; `tui.modes.incidents.runs` makes the next one, from files and from what runs tell, and never from what was asked of them.
+`tui.modes.incidents.runs` builds each new view from stored records and run events. It never assumes that a command
+succeeded.
 """
 
 from __future__ import annotations
@@ -19,15 +20,19 @@ from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
 
 SIDES = ("broken", "canonical")
-EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # of a pair that shows what it should
-COMPARISON_PANE = 6  # of the run screen; the first two are the pictures of the sides
-START_AND_VERDICT_S = 1.5  # what servers, processes and the judge usually take beside the work of a run
+EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # verdicts of a pair that reproduces the incident and its fix
+COMPARISON_PANE = 6  # position on the run screen; panes 1 and 2 are the run panels
+START_AND_VERDICT_S = 1.5  # typical overhead of starting servers and processes and running the oracle
 
 
 class Listed(msgspec.Struct, frozen=True):
-    """A line of the list. `last`: variant -> its newest verdict; `errors`: variant -> why a run after that came to none.
+    """An entry in the incident catalog.
 
-    `wrong`: why its card cannot be used.
+    Attributes:
+        built: Whether the incident is implemented.
+        last: The latest verdict of each variant.
+        errors: For each variant, why a later run ended without a verdict.
+        wrong: The spec's validation error, if any.
     """
 
     n: int
@@ -42,9 +47,13 @@ class Listed(msgspec.Struct, frozen=True):
 
 
 class Toggle(msgspec.Struct, frozen=True):
-    """A toggle of the card. `hot`: it can be changed while a run goes on. `formerly`: earlier names of values, as older runs have them.
+    """A setting from the incident spec.
 
-    `late`: what its canonical value no longer mends when it is set while a run goes on."""
+    Attributes:
+        hot: Whether it can change during a run.
+        formerly: Maps old value names, as found in stored runs, to current ones.
+        late: What the fixed value cannot repair when it is set mid-run.
+    """
 
     name: str
     values: tuple[str, ...]
@@ -56,7 +65,7 @@ class Toggle(msgspec.Struct, frozen=True):
     late: str = ""
 
     def following(self, now: str, tried: str = "") -> tuple[str, ...]:
-        """All its values, beginning behind the present one; behind the broken one, and one that was tried, comes the canonical one."""
+        """Return all values in cycle order after `now`. The fixed value follows `tried`, or else the broken value."""
         first = (tried,) if tried in self.values and tried != self.canonical else (self.broken,)
         values = tuple(dict.fromkeys((*first, self.canonical, *self.values)))
         place = values.index(now) + 1 if now in values else 0
@@ -64,7 +73,7 @@ class Toggle(msgspec.Struct, frozen=True):
 
 
 class IncidentCard(msgspec.Struct, frozen=True):
-    """What is known of one incident beforehand: (heading, lines) of its card, and its toggles."""
+    """The parts of an incident spec that the screens use."""
 
     slug: str
     n: int
@@ -73,32 +82,32 @@ class IncidentCard(msgspec.Struct, frozen=True):
     parts: tuple[tuple[str, str, tuple[str, ...]], ...]  # key, heading, paragraphs
     toggles: tuple[Toggle, ...] = ()
     lesson: str = ""
-    mistake: str = ""  # what goes wrong in its broken run, and why
-    window: str = ""  # what it means that the window is open
-    alone: bool = False  # its timers are too tight for another run beside it
-    wrong: str = ""  # why its card cannot be used
-    watch: tuple[str, ...] = ()  # what is to be seen in its broken run
-    deeds: tuple[str, ...] = ()  # what its faults do, each once: what somebody at the keyboard may do in their place
+    mistake: str = ""  # the root cause
+    window: str = ""  # description of the vulnerable window
+    alone: bool = False  # too timing-sensitive to run both variants in parallel
+    wrong: str = ""  # the spec's validation error
+    watch: tuple[str, ...] = ()  # symptoms of the broken run
+    deeds: tuple[str, ...] = ()  # the distinct fault kinds of the broken run
     questions: Questions = Questions()
-    happened: tuple[str, ...] = ()  # where, of late
-    demo: Demo | None = None  # how it is told to a room
-    rule: str = ""  # which of its violations are the incident
-    cure: tuple[str, ...] = ()  # the least that was measured to cure it, as `TOGGLE=VALUE`
+    happened: tuple[str, ...] = ()  # real-world occurrences
+    demo: Demo | None = None  # presentation settings
+    rule: str = ""  # the violation rule that defines the incident
+    cure: tuple[str, ...] = ()  # the measured minimal fix, as NAME=VALUE
 
     @property
     def solution(self) -> tuple[str, ...]:
-        """What makes the canonical variant: its values of the toggles in which the two differ."""
+        """The fixed values of the settings that differ between the variants, as NAME=VALUE."""
         return tuple(
             f"{toggle.name}={toggle.canonical}" for toggle in self.toggles if toggle.broken != toggle.canonical
         )
 
     def missing_cure(self, shown: Outcome) -> list[str]:
-        """What a run lacked of the least that cures it."""
+        """Return the settings of the minimal fix that a run lacked."""
         had = {f"{name}={value}" for name, value in shown.toggles.items()}
         return [setting for setting in self.cure if setting not in had]
 
     def why_not_comparable(self, broken: Outcome, canonical: Outcome) -> str:
-        """What forbids to lay the difference of two verdicts to the toggles; "" for two that can be compared."""
+        """Return what, apart from the variant, could explain different verdicts, or "" if the runs are comparable."""
         if broken.seed != canonical.seed:
             return f"different seeds ({broken.seed} and {canonical.seed})"
         if broken.scale != canonical.scale:
@@ -114,11 +123,21 @@ class IncidentCard(msgspec.Struct, frozen=True):
 
 
 class IncidentView(ModeView, frozen=True):
-    """`runs`: side -> its newest run. `going`: sides that run now, `waiting`: those that follow. `chosen`: side -> toggles set for the
-    next run. `by_hand`: sides whose faults are left to the person at the keyboard. `ours`: directories of the runs of this session.
-    `expected_s`: side -> for how long its next run will work, if it is like the last one here, or else as usual. `read`: its earlier runs
-    were looked for. `elsewhere`: the incident that runs while this one is looked at. `as_card`: how often the newest broken run with the
-    card's own settings failed."""
+    """The catalog and the state of one incident.
+
+    Attributes:
+        runs: The latest run of each side.
+        going: The sides that are running.
+        waiting: The sides that are queued.
+        chosen: For each side, the settings changed for its next run.
+        by_hand: The sides whose faults the user injects.
+        ours: The directories of runs started in this session.
+        differences: The comparison of `pair`.
+        elsewhere: Another incident that is running while this one is selected.
+        expected_s: Each side's expected workload duration, from its last run here or else from the spec.
+        read: Whether stored runs have been read.
+        as_card: The violation count of the latest broken run with default settings.
+    """
 
     listed: tuple[Listed, ...] = ()
     card: IncidentCard | None = None
@@ -128,7 +147,7 @@ class IncidentView(ModeView, frozen=True):
     chosen: dict[str, dict[str, str]] = {}
     by_hand: tuple[str, ...] = ()
     ours: frozenset[str] = frozenset()
-    differences: Differences | None = None  # of `pair`
+    differences: Differences | None = None
     elsewhere: IncidentView | None = None
     expected_s: dict[str, float] = {}
     read: bool = False
@@ -140,17 +159,17 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def busy(self) -> bool:
-        """Whether a run of this incident goes on, or is to follow."""
+        """Whether a run of this incident is in progress or queued."""
         return bool(self.going or self.waiting)
 
     def goes_on(self, side: str) -> bool:
-        """Whether its run takes orders: one whose work is over takes none, though it has still to be judged."""
+        """Return whether a side's run accepts commands. It stops accepting them when its workload ends."""
         run = self.runs.get(side)
         return side in self.going and not (run is not None and (run.over or run.phase == "ending"))
 
     @property
     def leaves(self) -> bool:
-        """Whether all is judged, and only processes have still to leave."""
+        """Whether all active runs have finished and are only shutting down."""
         return (
             bool(self.going)
             and not self.waiting
@@ -159,24 +178,24 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def asks(self) -> bool:
-        """Whether a run of this incident stands still, and waits for somebody to decide."""
+        """Whether a manual run is frozen and waiting for input."""
         return any(self.runs[side].asks for side in self.going if side in self.runs)
 
     @property
     def untried(self) -> bool:
-        """Whether neither side has ever run here, nor is about to."""
+        """Whether the incident has no stored, active or queued run."""
         return self.read and self.card is not None and self.card.built and not (self.runs or self.busy)
 
     @property
     def expected_both_s(self) -> float:
-        """From the key that runs both sides to their verdicts; 0 where that is not known."""
+        """The expected time to run both sides to their verdicts, or 0 if unknown."""
         each = [self.expected_s.get(side, 0.0) for side in SIDES]
         if self.card is None or not all(each):
             return 0.0
         return sum(each) + len(each) * START_AND_VERDICT_S if self.card.alone else max(each) + START_AND_VERDICT_S
 
     def left_s(self, side: str) -> float:
-        """How long it has still to go, going by the last run here; 0 where that is not known."""
+        """Return a side's expected remaining time, or 0 if unknown."""
         run = self.runs.get(side)
         return max(
             0.0, self.expected_s.get(side, 0.0) - (run.worked_s if run is not None and side in self.going else 0.0)
@@ -184,9 +203,9 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def deeds_to_repeat(self) -> tuple[str, ...] | None:
-        """What somebody decided in the broken run by hand, to be done to both sides. None: the card's own faults.
+        """The manual broken run's answers to repeat on both sides, or None to use the spec's faults.
 
-        Nothing at all is not done again: two healthy runs beside each other show nobody anything.
+        Skipping every fault is not repeated, because comparing two healthy runs shows nothing.
         """
         run = self.runs.get("broken")
         answers = run.answers if run is not None else ()
@@ -194,17 +213,17 @@ class IncidentView(ModeView, frozen=True):
 
     @property
     def running(self) -> IncidentView | None:
-        """The incident that runs now, looked at or not."""
+        """The view of the running incident, selected or not."""
         return self if self.busy else self.elsewhere
 
     def earlier(self, side: str) -> bool:
-        """Whether the run that is shown was there before this session."""
+        """Return whether a side's displayed run is from an earlier session."""
         run = self.runs.get(side)
         return run is not None and run.opened is not None and run.opened.run_dir not in self.ours
 
     @property
     def pair(self) -> tuple[Outcome, Outcome] | None:
-        """Broken and canonical, where both are over, both of this session or neither, and nothing but the variant tells them apart."""
+        """The broken and fixed outcomes, if they are comparable and both or neither are from this session."""
         broken, canonical = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
         if (
             broken is None
@@ -214,17 +233,17 @@ class IncidentView(ModeView, frozen=True):
         ):
             return None
         if len({{*self.runs[side].answers} == {NOTHING} for side in SIDES}) > 1:
-            return None  # one of them was spared its faults
+            return None  # only one run skipped its faults
         return None if self.card.why_not_comparable(broken, canonical) else (broken, canonical)
 
     @property
     def mixed(self) -> bool:
-        """Runs stand beside each other that do not belong together: of other seeds or time scales, or only one of them of this session."""
+        """Whether the displayed runs differ in seed or time scale, or only one is from this session."""
         shown = {side: run.opened for side, run in self.runs.items() if run.opened is not None}
         return len({(opened.seed, opened.scale, self.earlier(side)) for side, opened in shown.items()}) > 1
 
     def settings(self, side: str) -> dict[str, str]:
-        """As they stand in the run that goes on; else as the next run will have them."""
+        """Return the settings of a side's active run, or else of its next run."""
         if self.goes_on(side) and side in self.runs and self.runs[side].toggles:
             return self.runs[side].toggles
         return {
@@ -232,12 +251,12 @@ class IncidentView(ModeView, frozen=True):
         }
 
     def next_values(self, toggle: Toggle, side: str) -> tuple[str, ...]:
-        """What `t` may set it to, in this order: what cures comes next where a run has tried another value in vain."""
+        """Return the values that `t` cycles through. The fixed value comes next after another value was tried."""
         tried = "" if self.goes_on(side) else self.shown_settings(side).get(toggle.name, "")
         return toggle.following(self.settings(side).get(toggle.name, toggle.broken), tried)
 
     def shown_settings(self, side: str) -> dict[str, str]:
-        """As they stand, or stood, in the run that is shown; of one that begins, as it was asked for; without one, as the card has them."""
+        """Return the displayed run's settings, the requested ones while it starts, or else the defaults."""
         run = self.runs.get(side)
         if run is not None and run.toggles:
             return run.toggles
@@ -251,17 +270,18 @@ class IncidentView(ModeView, frozen=True):
         return {name: (value, fixed[name]) for name, value in broken.items() if fixed.get(name, value) != value}
 
     def tried(self, side: str) -> bool:
-        """Whether the settings that are chosen for its next run are those of its last one: somebody knows by now what they come to."""
+        """Return whether a side's changed settings have already been run."""
         run = self.runs.get(side)
         return side in self.chosen and run is not None and run.over and self.settings(side) == run.toggles
 
     def seed_to_keep(self, sides: Sequence[str]) -> int:
-        """For the next run of these sides, so that only settings tell it from what it is compared with; 0: any will do.
+        """Return the seed that keeps the next run of `sides` comparable, or 0 if any seed will do.
 
-        That of the side which stays, or of the run of the same side before a setting was turned, if this session ran it.
+        This is the seed of the other side's run, or of the same side's run before a setting was changed. Only runs of
+        this session count.
         """
-        turned = len(sides) == 1 and self.settings(sides[0]) != self.shown_settings(sides[0])
-        compared = [*(side for side in self.runs if side not in sides), *(sides if turned else ())]
+        modified = len(sides) == 1 and self.settings(sides[0]) != self.shown_settings(sides[0])
+        compared = [*(side for side in self.runs if side not in sides), *(sides if modified else ())]
         seeds = (
             run.opened.seed
             for side in compared
@@ -270,7 +290,7 @@ class IncidentView(ModeView, frozen=True):
         return next(seeds, 0)
 
     def cure_begun(self, side: str, toggle: str) -> dict[str, str]:
-        """What somebody has turned of the cure in a run by hand: it stays for the next one if that gets another part of the cure."""
+        """Return the parts of the fix that a manual run had, to carry over when `toggle` is also part of the fix."""
         run = self.runs.get(side)
         cure = dict(setting.split("=", 1) for setting in self.card.cure) if self.card is not None else {}
         if run is None or not run.over or not run.answers or self.chosen.get(side) or toggle not in cure:
@@ -278,20 +298,20 @@ class IncidentView(ModeView, frozen=True):
         return {name: value for name, value in cure.items() if run.toggles.get(name) == value}
 
     def set_late(self, run: RunView) -> tuple[str, str]:
-        """A setting that came while the run went on, and what it no longer mends: "ttl=2s", "holds taken before never expire"."""
-        came = {fault.target for fault in run.faults if fault.do == "set"}
+        """Return a fix that was set mid-run and its limitation: ("ttl=2s", "holds taken before never expire")."""
+        set_mid_run = {fault.target for fault in run.faults if fault.do == "set"}
         for toggle in self.toggles:
             setting = f"{toggle.name}={toggle.canonical}"
-            if toggle.late and setting in came and run.toggles.get(toggle.name) == toggle.canonical:
+            if toggle.late and setting in set_mid_run and run.toggles.get(toggle.name) == toggle.canonical:
                 return setting, toggle.late
         return "", ""
 
     def processes(self, side: str) -> tuple[str, ...]:
-        """Of the run that is shown, as its lanes stand."""
+        """Return the process names of the displayed run, in lane order."""
         return tuple(process.name for process in ordered_processes(self.runs[side])) if side in self.runs else ()
 
     def editors(self, side: str) -> tuple[str, ...]:
-        """Of the run that is shown: the processes in which somebody at the keyboard may write."""
+        """Return the processes of the displayed run that the user can type into."""
         opened = self.runs[side].opened if side in self.runs else None
         return tuple(member.name for member in opened.processes if member.editor) if opened is not None else ()
 
@@ -308,7 +328,7 @@ NOTHING_KNOWN = IncidentView()
 
 
 def with_differences(view: IncidentView) -> IncidentView:
-    """With what differs between its two runs, if they are a pair, and with how often the broken one failed as its card has it."""
+    """Return the view with `differences`, `as_card` and each run's fault effects recomputed."""
     shown = view.runs["broken"].outcome if "broken" in view.runs else None
     if (
         shown is not None

@@ -1,1 +1,1 @@
-"""The panes of the stage: what `faultline demo` shows a room."""
+"""The panes of the demo screen."""

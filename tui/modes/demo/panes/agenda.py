@@ -1,6 +1,6 @@
-"""All incidents of the talk, for whoever has to leave some out or wants one again: a line each, with the minute it was planned for.
+"""The demo's agenda: one line per incident with its planned start time.
 
-Law 1: a room may read it: it has no names, which give answers away, and no verdicts.
+The audience can see the agenda, so it shows headlines instead of incident names and verdicts, which reveal answers.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ LEAD = "   "
 
 
 def listed(demo: DemoState, width: int, height: int) -> list[Row]:
-    """For a stage whose list is open: as many as there is room for, around the chosen one."""
+    """Render as many agenda entries as fit around the selected one."""
     minutes = len(demo.stops) * demo.each_s // 60
     head = f"{count(len(demo.stops), 'incident')} in {count(minutes, 'minute')}; {clock(demo.gone_s)} elapsed"
     room = max(1, height - 3)
@@ -27,13 +27,13 @@ def clock(seconds: int) -> str:
 
 
 def _line(demo: DemoState, place: int) -> Row:
-    told = demo.headlines[place] if place < len(demo.headlines) else demo.stops[place]
-    first, dot, _ = told.partition(". ")
-    here = place == demo.chosen
+    headline = demo.headlines[place] if place < len(demo.headlines) else demo.stops[place]
+    first, dot, _ = headline.partition(". ")
+    selected = place == demo.chosen
     now = "now" if place == demo.at else clock(place * demo.each_s)
-    style = "title" if here else "text" if place >= demo.at else "dim"
+    style = "title" if selected else "text" if place >= demo.at else "dim"
     return (
-        (" ▸ " if here else LEAD, "accent"),
+        (" ▸ " if selected else LEAD, "accent"),
         (f"{now:>5}   ", "good" if place == demo.at else "dim"),
         (first + dot.strip(), style),
     )

@@ -1,7 +1,6 @@
-"""The course of a run for a whole room: its faults, and the few processes that the harm is about.
+"""The demo's simplified timeline: a run's faults and its most relevant processes.
 
-Law 1: who stands still, dies or is restarted comes first, then who wrote into a ledger; more than `LANES_MAX` are counted.
-Law 2: sides that are shown together have one scale of time.
+Runs that are shown together share one time scale. Processes beyond about `LANES_MAX` are only counted.
 """
 
 from __future__ import annotations
@@ -22,7 +21,7 @@ Lines = list[list[Span]]
 
 
 def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
-    """For each run its lines, at most `height`; with room between them where there is some."""
+    """Render each run in at most `height` lines, double-spaced if there is room."""
     horizon = horizon_ns(runs)
     found = [_lines_of_run(run, width, height, horizon) for run, width in zip(runs, widths, strict=True)]
     if all(2 * len(lines) <= height + 1 for lines in found):
@@ -32,21 +31,20 @@ def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[L
 
 def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
     scale = Scale(run, width - LABEL_CELLS, horizon)
-    alike: dict[str, list[FaultSeen]] = {}
+    group: dict[str, list[FaultSeen]] = {}
     for fault in merge_typed_words(run.faults):
-        alike.setdefault(fault_as_order(run, fault), []).append(fault)
-    lines = [_faults(said, faults, scale) for said, faults in [*alike.items()][-FAULTS_MAX:]]
+        group.setdefault(fault_as_order(run, fault), []).append(fault)
+    lines = [_fault_lane(label, faults, scale) for label, faults in [*group.items()][-FAULTS_MAX:]]
     readers = (
         {member.name for member in run.opened.processes if member.app.endswith("dump")}
         if run.opened is not None
         else set()
     )
-    # A proxy is only a place for faults, and who writes down what is left in the end does nothing to it.
+    # Omit proxies, which only carry faults, and processes that only dump the final state.
     ordered = [process for process in ordered_processes(run) if not process.between and process.name not in readers]
     room = min(LANES_MAX + 1, height - len(lines))
-    chosen = sorted(ordered, key=lambda process: _rank(run, process))[
-        : room if len(ordered) <= room else max(0, room - 1)
-    ]
+    shown = room if len(ordered) <= room else max(0, room - 1)
+    chosen = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
     lines += [
         [*_label(process.name, "title"), *course_cells(run, process, scale)] for process in ordered if process in chosen
     ]
@@ -56,11 +54,11 @@ def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
 
 
 def _rank(run: RunView, process: ProcessSeen) -> int:
-    """Law 1. The end of the run itself is nobody's fate."""
-    struck = [
+    """Rank a process: 0 if it paused, exited or restarted during the workload, 1 if it wrote to a ledger, else 2."""
+    outages = [
         span for span in process.spans if span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns)
     ]
-    if struck or process.lives > 1:
+    if outages or process.lives > 1:
         return 0
     return 1 if any(key.startswith(f"ledger/{process.name}.jsonl:") for key in run.counts) else 2
 
@@ -70,18 +68,18 @@ def _label(text: str, style: str) -> list[Span]:
     return [((text if len(text) <= room else f"{text[: room - 1]}…").ljust(LABEL_CELLS), style)]
 
 
-def _faults(said: str, alike: Sequence[FaultSeen], scale: Scale) -> list[Span]:
-    """Those that are done to the same ones share a line; the longest says how long it lasted."""
-    do = alike[0].do
-    spans = _label(said if len(said) < LABEL_CELLS else short_fault_name(do), "warn")
+def _fault_lane(label: str, group: Sequence[FaultSeen], scale: Scale) -> list[Span]:
+    """Render faults with the same label on one line, followed by the longest duration if it fits."""
+    do = group[0].do
+    spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(do), "warn")
     cells = [" "] * scale.cells
-    for fault in alike:
+    for fault in group:
         begin = scale.place(fault.landed_ns)
         end = scale.place(fault.ended_ns or scale.now_ns)
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     spans.append(("".join(cells).rstrip(), "warn"))
     longest_ns = (
-        max(fault.ended_ns - fault.landed_ns for fault in alike) if all(fault.ended_ns for fault in alike) else 0
+        max(fault.ended_ns - fault.landed_ns for fault in group) if all(fault.ended_ns for fault in group) else 0
     )
     lasted = f" {duration(longest_ns // 1_000)}" if longest_ns > 0 else ""
     return [*spans, (lasted, "dim")] if lasted and width_of(spans) + len(lasted) <= LABEL_CELLS + scale.cells else spans

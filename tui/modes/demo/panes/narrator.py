@@ -1,6 +1,6 @@
-"""The sentence below the stage: one thing at a time of what its runs tell, and what to do where one came to nothing.
+"""The demo's narrator: one statement about the current run, or how to retry it.
 
-Law 1: it says what the records and the verdict say: a run that proves nothing is called that, before the whole room.
+The text follows the records and the verdict. An inconclusive run is reported as inconclusive.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _LINES_MAX = 2
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """At most two rows."""
+    """Render the narration in at most two rows."""
     text, style = _sentence(on_stage(view, ui), ui)
     return fit(
         wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii
@@ -55,14 +55,14 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
         )
     if run is None:
         return "The run is starting.", "dim"
-    told = (
+    scripted = (
         sentence_of(run, view.card.demo, view.card.rule) if view.card is not None and view.card.demo is not None else ""
     )
-    if told and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
-        return told, "title"
+    if scripted and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
+        return scripted, "title"
     if not run.over:
-        calm = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
-        return ("The same scenario, with the fix applied.", "text") if calm else going(view, side, run)
+        no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
+        return ("The same scenario, with the fix applied.", "text") if no_active_fault else going(view, side, run)
     if run.outcome is None:
         return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
     verdict = run.outcome.verdict
@@ -77,10 +77,8 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
 def _sentence_of_lesson(view: IncidentView) -> Sentence:
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         same = "faults" if view.runs["broken"].faults else "load"
-        return (
-            f"Same {same}: {count(view.pair[0].violations.count, 'violation')} in the broken run, none in the fixed run.",
-            "good",
-        )
+        violations = count(view.pair[0].violations.count, "violation")
+        return f"Same {same}: {violations} in the broken run, none in the fixed run.", "good"
     for side in SIDES:
         run = view.runs.get(side)
         if run is None or not run.over:

@@ -1,9 +1,9 @@
-"""Numbers that can be read from the last row of a room: each digit is five lines high."""
+"""Large digits, five lines high, that an audience can read from a distance."""
 
 from __future__ import annotations
 
 HEIGHT = 5
-# Three places wide. A place is two cells: together they are about as wide as one is high.
+# Three pixels wide. A pixel is two terminal cells, which makes it roughly square.
 _DIGITS = {
     "0": ("###", "# #", "# #", "# #", "###"),
     "1": (" # ", "## ", " # ", " # ", "###"),
@@ -19,7 +19,7 @@ _DIGITS = {
 
 
 def large(number: int) -> list[str]:
-    """`HEIGHT` lines, all as long as each other."""
+    """Render a number as `HEIGHT` lines of equal length."""
     shapes = [_DIGITS[digit] for digit in str(number)]
     return [
         "  ".join("".join("██" if place == "#" else "  " for place in shape[line]) for shape in shapes)

@@ -1,7 +1,6 @@
-"""What the room looks at: a question, the broken run, what would help, the canonical run beside it, the lesson.
+"""The main pane of the demo, with one layout per step: question, broken run, fixes, fixed run and lesson.
 
-Law 1: all of it is from the card and from real runs; what is not known yet is not shown.
-Law 2: one thing at a time, with room around it: where there is little, blank lines go first and words last.
+All content comes from the incident spec and from real runs. When space is short, blank lines are dropped before text.
 """
 
 from __future__ import annotations
@@ -23,14 +22,14 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of, wrapped
 
 MARGIN = 3  # cells
-SMALL = 18  # rows of the stage in a terminal of 24
-KEPT_TOGETHER = "\u00a0"  # a setting and its values stand on one line
-TEXT_CELLS_MAX = 90  # a longer line is not read from afar
+SMALL = 18  # pane height in a 24-row terminal
+KEPT_TOGETHER = "\u00a0"  # keeps a setting and its values on one line
+TEXT_CELLS_MAX = 90  # longer lines are hard to read from a distance
 Lines = list[Row]
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The step that the talk has come to, or its list."""
+    """Render the current step, or the agenda if it is open."""
     state = ui.of(DemoState)
     if state.chosen >= 0:
         return fit(listed(state, width, height), width, height, ascii=ui.ascii)
@@ -40,22 +39,21 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
-    asked = card.questions
-    if asked.headline:
-        return _with_blank_lines([*_question_texts(card, width), *_answers(asked.guesses, width)], height - 1)
-    promise = _text(asked.promise, "title", width, lead="Requirement: ")
-    alerts = [row for alert in asked.alerts for row in _text(alert, "warn", width, lead="▲ ")]
+    question = card.questions
+    if question.headline:
+        return _with_blank_lines([*_question_texts(card, width), *_answers(question.guesses, width)], height - 1)
+    promise = _text(question.promise, "title", width, lead="Requirement: ")
+    alerts = [row for alert in question.alerts for row in _text(alert, "warn", width, lead="▲ ")]
     return _with_blank_lines(
-        [promise, alerts, [_line("What is the root cause?", "title")], *_answers(asked.causes, width)], height
+        [promise, alerts, [_line("What is the root cause?", "title")], *_answers(question.causes, width)], height
     )
 
 
 def _broken(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
-    told = _question_texts(card, width)
-    asked = (
-        [(), *chain(*told)] if height > SMALL else [*chain(*told[1:])]
-    )  # there a drawing needs the room more than the headline
-    above = [*asked, (), *(_indented(line) for line in side_lines(view, "broken")), ()]
+    texts = _question_texts(card, width)
+    # A small terminal omits the headline to leave room for the diagram.
+    question = [(), *chain(*texts)] if height > SMALL else [*chain(*texts[1:])]
+    above = [*question, (), *(_indented(line) for line in side_lines(view, "broken")), ()]
     drawn, is_timeline = _drawing_by_side(view, ("broken",), ui, width - 2 * MARGIN, height - len(above))
     lines = [*above, *map(_indented, drawn["broken"])]
     return _with_legend(lines, width, height) if is_timeline else lines
@@ -69,13 +67,13 @@ def _remedies(view: IncidentView, card: IncidentCard, ui: UiState, width: int, h
             *_correct_answers(card.questions.guesses, width),
             *_correct_cause(card, width),
         ]
-    asked = [_line("Which change is the fix?", "title")]
-    return _with_blank_lines([found, asked, *_answers(card.questions.remedies, width)], height)
+    question = [_line("Which change is the fix?", "title")]
+    return _with_blank_lines([found, question, *_answers(card.questions.remedies, width)], height)
 
 
 def _canonical(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
     changed = _changed_settings(view, width, "Changed: ")
-    numbers = _harm_of_both_sides(view, width)
+    numbers = _impact_of_both_sides(view, width)
     above = [(), *changed, *numbers] if height > SMALL else [*changed, *numbers[1:]]
     drawn, is_timeline = _drawing_by_side(view, SIDES, ui, width // 2 - MARGIN - 1, height - len(above))
     lines = [*above, *_two_columns([drawn[side] for side in SIDES], width)]
@@ -86,7 +84,7 @@ def _lesson(view: IncidentView, card: IncidentCard, ui: UiState, width: int, hei
     helps = [*_correct_answers(card.questions.remedies, width), *_changed_settings(view, width, "   Changed: ")]
     happened = _text("; ".join(card.happened), "dim", width, lead="See also: ") if card.happened else []
     return [
-        *_harm_of_both_sides(view, width),
+        *_impact_of_both_sides(view, width),
         *_with_blank_lines([helps, _text(card.lesson, "title", width, lines_max=6), happened], height - LINES - 2),
     ]
 
@@ -98,11 +96,11 @@ _STEPS: dict[str, Callable[[IncidentView, IncidentCard, UiState, int, int], Line
     "canonical": _canonical,
     "lesson": _lesson,
 }
-assert tuple(_STEPS) == DemoState.STEPS, "each step has its picture"
+assert tuple(_STEPS) == DemoState.STEPS, "every step needs a layout"
 
 
 def _question_texts(card: IncidentCard, width: int) -> list[Lines]:
-    """What is about to happen, and what the room is asked about it."""
+    """Render the headline and the audience question, if the spec has them."""
     return (
         [_text(card.questions.headline, "title", width), _text(card.questions.guess, "warn", width)]
         if card.questions.headline
@@ -111,7 +109,7 @@ def _question_texts(card: IncidentCard, width: int) -> list[Lines]:
 
 
 def _changed_settings(view: IncidentView, width: int, label: str) -> Lines:
-    """List every setting that differs between the two runs: the fixed run may change more than the quiz answer names."""
+    """List every setting that differs between the runs. The fixed run may change more than the quiz answer names."""
     changes = [
         f"{name} {before} → {after}".replace(" ", KEPT_TOGETHER)
         for name, (before, after) in view.changed_settings().items()
@@ -159,7 +157,7 @@ def _correct_answers(answers: Sequence[Answer], width: int) -> Lines:
 
 
 def _with_blank_lines(parts: Sequence[Lines], height: int) -> Lines:
-    """With a blank line between the parts, or where that is too much, only above the question and its answers."""
+    """Join the non-empty parts, with up to two blank lines above each as `height` allows."""
     parts = [part for part in parts if part]
     used = sum(map(len, parts))
     between = min(2, (height - used) // max(1, len(parts)))
@@ -176,15 +174,18 @@ def _with_blank_lines(parts: Sequence[Lines], height: int) -> Lines:
 def _drawing_by_side(
     view: IncidentView, sides: Sequence[str], ui: UiState, width: int, height: int
 ) -> tuple[dict[str, Sequence[Sequence[Span]]], bool]:
-    """Draw each started run as the incident's own diagram if it fits, or else as a timeline. Also return whether they are timelines."""
-    began = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].went_ns}
-    runs = list(began.values())
+    """Draw each started run as the incident's diagram if it fits, or else as a timeline.
+
+    Return the drawings by side, and whether they are timelines.
+    """
+    started = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].went_ns}
+    runs = list(started.values())
     own = [drawing(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
     # A row may use the spare cell to the right of its column.
     shown = [drawn for drawn in own if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
     if is_timeline := len(shown) < len(runs):
         shown = lanes(runs, [width] * len(runs), height - 1)  # one row is for the legend
-    return {**dict.fromkeys(sides, ()), **dict(zip(began, shown, strict=True))}, is_timeline
+    return {**dict.fromkeys(sides, ()), **dict(zip(started, shown, strict=True))}, is_timeline
 
 
 def _with_legend(lines: Lines, width: int, height: int) -> Lines:
@@ -192,13 +193,12 @@ def _with_legend(lines: Lines, width: int, height: int) -> Lines:
     return [*lines[: height - 1], ((" ", ""), *legend(width - 1, LANE_SYMBOLS))]
 
 
-def _harm_of_both_sides(view: IncidentView, width: int) -> Lines:
-    """The number of each side."""
+def _impact_of_both_sides(view: IncidentView, width: int) -> Lines:
+    """Render the impact numbers of both runs side by side."""
     return [(), *_two_columns([side_lines(view, side) for side in SIDES], width), ()]
 
 
 def _two_columns(columns: Sequence[Sequence[Sequence[Span]]], width: int) -> Lines:
-    """Two columns of lines."""
     found: Lines = []
     for left, right in zip_longest(*columns, fillvalue=()):
         spans = list(fit([_indented(left)], width // 2, 1)[0])

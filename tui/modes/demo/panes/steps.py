@@ -1,4 +1,4 @@
-"""Row 2 of the stage, the steps with the present one; and what the next key brings, for whoever speaks."""
+"""The demo's step indicator (row 2), and the status row that previews the next step for the presenter."""
 
 from __future__ import annotations
 
@@ -28,25 +28,25 @@ _NEXT_STEP_TEXTS = {
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
+    """Render the steps with the current one highlighted, and the recording date if there is one."""
     state = ui.of(DemoState)
     view = on_stage(view, ui)
     now = state.step if state.stops else ""
     steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in DemoState.STEPS]
     old = "" if now == DemoState.STEPS[0] else _date_if_recorded(view)
-    if MARGIN + width_of(steps) + len(old) >= width:  # that it is recorded is never left out
+    if MARGIN + width_of(steps) + len(old) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
     gap = max(0, width - MARGIN - width_of(steps) - len(old) - 1)
     return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (old, "warn")]], width, height, ascii=ui.ascii)
 
 
 def on_stage(view: IncidentView, ui: UiState) -> IncidentView:
-    """Without runs that are being ended: nobody wants to hear what became of them."""
+    """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
     return replace(view, runs={}) if ui.of(DemoState).clears else view
 
 
 def _date_if_recorded(view: IncidentView) -> str:
-    """When, where a run is shown that is not of this talk."""
+    """Return the recording label if a displayed run is from an earlier session, else ""."""
     return next(
         (
             recorded(run.opened.run_dir)
@@ -58,7 +58,7 @@ def _date_if_recorded(view: IncidentView) -> str:
 
 
 def next_row(view: IncidentView, ui: UiState) -> Row:
-    """What `n` does now, and whether what it shows is up: whoever speaks may talk a little longer."""
+    """Render the status row: what `n` shows next, and whether it is ready."""
     view = on_stage(view, ui)
     demo = ui.of(DemoState)
     if not demo.stops:
@@ -89,7 +89,7 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
 
 
 def _end_of_present_run(view: IncidentView, side: str) -> Span:
-    """Whether the room has seen all of the run that it looks at."""
+    """Describe whether the displayed run has finished."""
     run = view.runs.get(side)
     if run is None or not run.went_ns:
         return "", ""
@@ -102,7 +102,7 @@ def _end_of_present_run(view: IncidentView, side: str) -> Span:
 
 
 def after_broken(view: IncidentView, *, brief: bool = False) -> str:
-    """When a side can begin that must not run beside the broken one."""
+    """Describe when a run that is queued behind the broken run will start."""
     if (broken := view.runs.get("broken")) is not None and broken.over and "broken" not in view.waiting:
         return "in a moment" if brief else "in a moment, after the broken run's servers stop"
     left_s = view.left_s("broken")

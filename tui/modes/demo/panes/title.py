@@ -1,6 +1,6 @@
-"""Row 1 of the stage: which incident of how many, and the time that is left for it.
+"""The demo's title row: the position in the agenda and the time left for this incident.
 
-Law 1: the incident's name gives its answer away: it is told once the room has seen what happened.
+The incident's name reveals the answer, so it stays hidden until after the broken run.
 """
 
 from __future__ import annotations
@@ -14,7 +14,6 @@ SOON_S = 30
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     demo = ui.of(DemoState)
     if not demo.stops:
         return []

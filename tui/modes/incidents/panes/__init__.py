@@ -1,1 +1,1 @@
-"""The panes of an incident: the list, its card, and its runs."""
+"""The panes of the incident screens: the catalog, the incident details and the runs."""

@@ -1,4 +1,4 @@
-"""The broken run's own picture."""
+"""The run panel of the broken variant."""
 
 from __future__ import annotations
 
@@ -8,5 +8,4 @@ from tui.state import Row, UiState
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """See `picture`."""
     return rows_of(view, "broken", ui, width, height)

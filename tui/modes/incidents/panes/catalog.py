@@ -1,7 +1,6 @@
-"""The list of incidents by family, with the last verdicts of those that are built.
+"""The incident catalog pane: incidents by family, with their latest verdicts and a marker on the running one.
 
-Law 1: a run that came to no verdict does not hide the last one that was given: both stand there.
-Law 2: the one that runs now is marked, wherever the cursor is.
+A run that ended without a verdict is shown next to the previous verdict and does not replace it.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ VERDICT_CELLS = 15  # "VACUOUS, ERROR"
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """A heading, then families and their incidents, the chosen one always among those that are shown."""
+    """Render the heading and the part of the list around the selected incident."""
     if not view.listed:
         return fit([[(" loading incidents", "dim")]], width, height)
     lines, place = _lines(view, ui, width)
@@ -78,5 +77,5 @@ def _line(listed: Listed, width: int, running: dict[str, str], *, chosen: bool) 
         verdict = listed.last.get(side, "")
         spans.append((verdict or "–", VERDICT_STYLES.get(verdict, "faint")))
         if side in listed.errors and verdict != "ERROR":
-            spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # what came after it was no run
+            spans.append((", ERROR", VERDICT_STYLES["ERROR"]))  # a later run ended without a verdict
     return spans

@@ -1,8 +1,9 @@
-"""One large cell for each row, filled by what its value means: fifty nodes that come right one by one are seen from the last seat.
+"""A grid with one large colored cell per row, for showing many nodes converge.
 
-Law 1: a cell says in writing what its colour says: a name, and a sign or the value.
-Law 2: all cells are alike and as large as lets all of them in; a row has the same place on both sides, in the order of the names.
-Law 3: a process that is down or stands still says that and nothing else.
+Invariants:
+- Color is never the only signal: each cell has a name and a glyph or value.
+- All cells have the largest size at which all fit. They are ordered by name, identically on both sides.
+- The cell of a paused or dead process shows only that state.
 """
 
 from __future__ import annotations
@@ -17,15 +18,15 @@ from tui.modes.incidents.panes.run_status import sign_of, state_of
 from tui.modes.incidents.panes.values import sign_and_style
 from tui.state import Span, UiState
 
-FILLED = "+caret"  # the colour as the ground, and not as the writing
+FILLED = "+caret"  # style modifier: use the color as the background
 WIDEST = 12
-ROOMY = 7  # cells of writing, with a blank before it
-# Lines of a cell -> the least width at which it looks like one. The last line of three is the gap to the next.
+ROOMY = 7  # text width from which a cell gets a leading space
+# Pairs of cell height and minimum width. In a three-line cell, the last line is the gap.
 SHAPES = ((3, 9), (2, 7), (1, 0))
 
 
 class Layout(msgspec.Struct, frozen=True):
-    """`wide` and `tall` with the gap behind and below."""
+    """The number of cells per line, and the size of a cell including its gaps."""
 
     across: int
     wide: int
@@ -33,7 +34,7 @@ class Layout(msgspec.Struct, frozen=True):
 
 
 def layout(names: Sequence[str], width: int, room: int) -> Layout | None:
-    """None where not all of them have room: below a line of its own, each needs its name and a sign."""
+    """Return the largest layout that fits below a title line, or None if a name and glyph per cell do not fit."""
     least = max(map(len, names), default=0) + 2
     for tall, from_wide in SHAPES:
         for wide in range(WIDEST, max(least, from_wide) - 1, -1):
@@ -48,12 +49,12 @@ def names_of(both: Sequence[RunView]) -> list[str]:
 
 
 def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """A title, and the cells. Ask `layout` first."""
+    """Render the title and the grid. The caller must check that `layout` is not None."""
     names = names_of(both)
     plan = layout(names, width, room)
     assert plan is not None
     right = sum(sign_and_style(run, name, 0)[1] == "good" for name in names)
-    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _how_many_right(right, len(names))]]
+    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(right, len(names))]]
     for at in range(0, len(names), plan.across):
         block: list[list[Span]] = [[(" ", "")] for _ in range(plan.tall)]
         for name in names[at : at + plan.across]:
@@ -65,14 +66,14 @@ def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: i
     return lines
 
 
-def _how_many_right(right: int, number: int) -> Span:
-    """A check mark and its colour are for all of them: some that are right are no good news."""
+def _correct_count(right: int, number: int) -> Span:
+    """Count the correct rows. Use the check mark and its color only if all are correct."""
     return (f"{number} of {number} ✓", "good") if right == number else (f"{right} of {number}", "title")
 
 
 def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
     process = run.processes.get(name)
-    if process is not None and state_of(process, run) in ("gone", "paused"):  # law 3
+    if process is not None and state_of(process, run) in ("gone", "paused"):
         shape, like = sign_of(process, run, ascii=ui.ascii)
         return _cell_text(name, shape, width), like
     sign, style = sign_and_style(run, name, 0)
@@ -84,7 +85,7 @@ def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
 
 
 def _cell_text(name: str, value: str, width: int, sign: str = "") -> str:
-    """The value where there is room for it, else the sign: a digit would be read as one of the name."""
+    """Label a cell with its value if it fits, or else its glyph. An unspaced digit would look like part of the name."""
     short = sign or value
     written = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
     return f" {written}" if width >= ROOMY else written

@@ -1,8 +1,9 @@
-"""Values of a run over its time, as high as there is room: what rises slowly and falls at once is seen at one look.
+"""Charts of a run's values over time.
 
-Law 1: both sides have one scale of time and of height, so that the curves can be compared.
-Law 2: a value stands until the next one; where several fall into one cell, the greatest is shown: a peak is not lost.
-Law 3: what may fall below zero has a line at zero, and hangs from it: as high and as deep in one measure, as far as rows allow.
+Invariants:
+- Both sides share the time and value scales.
+- A value holds until the next sample. A cell with several samples shows the maximum, so peaks are kept.
+- Negative values hang below a zero line, on the same scale as positive values as far as the height allows.
 """
 
 from __future__ import annotations
@@ -18,13 +19,13 @@ from tui.widgets.drawing.spans import duration
 
 ROWS_MAX = 8
 ROWS_LEAST = 2  # a title, and one row of the curve
-# From the top of a cell down: nothing but the line at zero, half of the cell, all of it.
+# Glyphs for negative values: the zero line only, half a cell, a full cell.
 HANGING = "▔▀█"
 HANGING_ASCII = "-*#"
 
 
 def rows_of(run: RunView, both: Sequence[RunView], width: int, room: int, *, ascii: bool) -> list[list[Span]]:
-    """All curves of a run below one another, or as many as there is room for."""
+    """Render as many of a run's charts as fit, stacked vertically."""
     curves = run.view.curve
     shown = curves[: room // (ROWS_LEAST + any(curve.depth for curve in curves))]
     if not shown or not run.went_ns:
@@ -33,15 +34,15 @@ def rows_of(run: RunView, both: Sequence[RunView], width: int, room: int, *, asc
     length_ns = max((one.ended_ns or one.now_ns) - one.went_ns for one in both if one.went_ns)
     own_us = ((run.ended_ns or run.now_ns) - run.went_ns) // 1_000
     lines: list[list[Span]] = []
-    for curve, told in zip(shown, run.curves, strict=False):
-        cells = _running_totals(told) if curve.show == "count" else told
-        lines.append([(f" {curve.title} ", "axis"), _range_of_values(curve, cells), (f" in {duration(own_us)}", "dim")])
+    for curve, samples in zip(shown, run.curves, strict=False):
+        cells = _running_totals(samples) if curve.show == "count" else samples
+        lines.append([(f" {curve.title} ", "axis"), _peak_label(curve, cells), (f" in {duration(own_us)}", "dim")])
         lines += _curve_rows(curve, _values_by_cell(run, cells, width - 2, length_ns), height, ascii=ascii)
     return lines
 
 
-def _range_of_values(curve: Curve, cells: Sequence[Cell]) -> Span:
-    """The highest value; of what may fall below zero also the newest one."""
+def _peak_label(curve: Curve, cells: Sequence[Cell]) -> Span:
+    """Describe the peak, and also the latest value if the curve can be negative."""
     values = [cell.value for cell in cells] or [0]
     if curve.depth:
         return f"peak {max(values):g}, last {values[-1]:g}{_sign(curve, values[-1])}", _style(curve, values[-1])
@@ -55,7 +56,7 @@ def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
 
 
 def _sign(curve: Curve, value: float) -> str:
-    """Where there is no colour."""
+    """Mark a bad value with a glyph, for terminals without color."""
     return " ✖" if holds(curve.bad, value) else ""
 
 
@@ -64,7 +65,7 @@ def _style(curve: Curve, value: float) -> str:
 
 
 def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:
-    """Law 2. A run that is shorter than the other, or goes on, leaves the rest of the width blank."""
+    """Resample to one value per cell, keeping maxima. The result stops at the run's end or current time."""
     now_ns = run.ended_ns or run.now_ns
     cell_ns = max(1, length_ns // max(1, width))
     values = list[float]()
@@ -81,7 +82,7 @@ def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: 
 
 
 def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bool) -> list[list[Span]]:
-    """From the top row down."""
+    """Render the bars of one chart, top row first."""
     bars, hanging = (BARS_ASCII, HANGING_ASCII) if ascii else (BARS, HANGING)
     below = min(height - 1, max(1, round(height * curve.depth / (curve.full + curve.depth)))) if curve.depth else 0
     above = height - below
@@ -105,12 +106,12 @@ def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bo
         cells = [
             (sign, _style(curve, value) if value < 0 else "dim") for sign, value in zip(signs, values, strict=True)
         ]
-        lines.append(_row(_with_error_signs(cells)))
+        lines.append(_row(_with_error_glyphs(cells)))
     return lines
 
 
-def _with_error_signs(cells: Sequence[Span]) -> list[Span]:
-    """Where something goes wrong, a sign says so: not its colour alone."""
+def _with_error_glyphs(cells: Sequence[Span]) -> list[Span]:
+    """Mark the start of each bad stretch with a glyph, so that color is not the only signal."""
     before = ["", *(style for _, style in cells)]
     return [
         ("✖" if style == "bad" != last and sign != " " else sign, style)
@@ -119,7 +120,7 @@ def _with_error_signs(cells: Sequence[Span]) -> list[Span]:
 
 
 def _row(cells: Sequence[Span]) -> list[Span]:
-    """Neighbours of one style are one span."""
+    """Build a row, merging adjacent cells that have the same style."""
     return [
         (" ", ""),
         *(("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),

@@ -1,4 +1,4 @@
-"""The chosen incident as it was reported, and what is known of it here."""
+"""The details pane: the selected incident's report and settings."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ LINES_MAX = 12
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Scrolled by `ui.scroll`; what is left below is counted."""
+    """Render the details from offset `ui.scroll`, with a count of the remaining lines."""
     if view.card is None:
         return fit([[(" select an incident with ↑ ↓, then press enter", "dim")]], width, height, ascii=ui.ascii)
     lines = _lines(view, width)
@@ -26,19 +26,19 @@ def _lines(view: IncidentView, width: int) -> list[Row]:
     assert card is not None
     lines: list[Row] = [((f" {card.n:02} {card.title}", "title"),)]
     if not card.built:
-        said = f"invalid spec: {card.wrong}" if card.wrong else "not implemented (report only)"
-        lines += wrapped(said, width - 2, "bad" if card.wrong else "warn", " ")
+        problem = f"invalid spec: {card.wrong}" if card.wrong else "not implemented (report only)"
+        lines += wrapped(problem, width - 2, "bad" if card.wrong else "warn", " ")
     for key, heading, texts in card.parts:
         lines += [(), ((f" {heading}", "heading"),)]
         for text in texts:
             lines += wrapped(text, width - 2, "", "  ", lines_max=LINES_MAX)
         if key == "canonical" and card.toggles:
             lines += [(), ((" SETTINGS  broken → fixed", "heading"),)]
-            lines += [row for toggle in card.toggles for row in _toggle(toggle, width)]
+            lines += [row for toggle in card.toggles for row in _setting_rows(toggle, width)]
     return lines
 
 
-def _toggle(toggle: Toggle, width: int) -> list[Row]:
+def _setting_rows(toggle: Toggle, width: int) -> list[Row]:
     differs = toggle.broken != toggle.canonical
     values = (
         f"{toggle.broken} → {toggle.canonical}" if differs else f"{toggle.broken} (values: {', '.join(toggle.values)})"

@@ -1,10 +1,10 @@
-"""What differs between the broken and the canonical run, and what was learnt from it: one look tells what the toggles changed.
+"""The comparison pane: root cause, differences between the broken and fixed runs, the fix, and the lesson.
 
-Law 1: what went wrong stands first, then what differs, then what cures it: alike rows are one, and a column is never cut: one that finds no
-room is counted.
-Law 2: the lesson stands below it, whole.
-Law 3: what the settings that cure it do is said where there is room for all of it.
-Law 4: sentences are no longer than an eye follows, where there are rows for that.
+Invariants:
+- A column that does not fit is omitted and counted, never truncated.
+- When space is short, the table is shortened rather than the lesson.
+- The fix's settings are explained only if all explanations fit.
+- Prose wraps at a readable width if the height allows it.
 """
 
 from __future__ import annotations
@@ -21,23 +21,23 @@ from tui.widgets.drawing.spans import figure, fit, listed, pad, width_of, wrappe
 
 _SIGNS = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
 _NAMES_MAX = 30
-_NAMES_TOLD_MAX = 3
+_NAMES_LISTED_MAX = 3
 _GAP = 2
-_LABEL = 14  # cells before what a label is for
-_READABLE = 118  # cells of a line of sentences, with its label
+_LABEL = 14  # width of the label column
+_READABLE = 118  # preferred maximum width of prose, including its label
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Both runs are judged and can be compared."""
+    """Render the comparison, or nothing unless both runs have verdicts and are comparable."""
     found = view.differences
     if found is None:
         return []
     parts = _parts(view, found, width, sentences=min(width, _READABLE))
     if sum(map(len, parts)) > height:
         parts = _parts(view, found, width)
-    above, table, below = _fitted(parts, height, blank_least=1)
+    above, table, below = _drop_blank_lines(parts, height, blank_least=1)
     if len(above) + len(table) + len(below) > height:
-        above, table, below = _fitted(_parts(view, found, width, explained=False), height)
+        above, table, below = _drop_blank_lines(_parts(view, found, width, explained=False), height)
     room = max(2, height - len(above) - len(below))
     if len(table) > room:
         hidden = len(table) - room + 1
@@ -46,12 +46,14 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def lines_wanted(view: IncidentView, width: int) -> int:
-    """How high the pane has to be for all of it."""
+    """Return the height that the full comparison needs."""
     return sum(map(len, _parts(view, view.differences, width))) if view.differences is not None else 0
 
 
-def _fitted(parts: tuple[list[list[Span]], ...], height: int, blank_least: int = 0) -> tuple[list[list[Span]], ...]:
-    """Without blank lines for which there is no room; the last one that stays is the one above the lesson."""
+def _drop_blank_lines(
+    parts: tuple[list[list[Span]], ...], height: int, blank_least: int = 0
+) -> tuple[list[list[Span]], ...]:
+    """Remove blank lines until the parts fit. The one above the lesson is removed last."""
     above, table, below = (list(part) for part in parts)
     for part in (above, below):
         while part.count([]) > (blank_least if part is below else 0) and len(above) + len(table) + len(below) > height:
@@ -62,16 +64,16 @@ def _fitted(parts: tuple[list[list[Span]], ...], height: int, blank_least: int =
 def _parts(
     view: IncidentView, found: Differences, width: int, *, explained: bool = True, sentences: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """What went wrong; what may be cut short where there is no room; and what stands whole below it. `sentences`: how wide they are."""
+    """Return the root cause, the table, and the totals with the lesson. `sentences` is the wrap width of prose."""
     sentences = sentences or width
     card = view.card if view.card is not None else IncidentCard("", 0, "", built=True, parts=())
-    wrong = _labelled("root cause", card.mistake if _is_as_reported(view) else "", sentences)
+    root_cause = _labelled("root cause", card.mistake if _is_as_reported(view) else "", sentences)
     table = table_of(found, width)
     helps = {toggle.name: toggle.help for toggle in card.toggles} if explained else {}
     lesson = _labelled("lesson", card.lesson, sentences)
-    above = [*wrong, *([[]] if wrong and table else [])]
+    above = [*root_cause, *([[]] if root_cause and table else [])]
     below = [
-        *([[]] if table or wrong else []),
+        *([[]] if table or root_cause else []),
         *_totals(found, width, helps, sentences),
         *([[]] if lesson else []),
         *lesson,
@@ -80,7 +82,7 @@ def _parts(
 
 
 def _is_as_reported(view: IncidentView) -> bool:
-    """Whether the card's own faults did what the card tells: another hand may have broken something else."""
+    """Return whether the pair reproduced the spec's incident. Manual faults may have had another root cause."""
     return (
         view.pair is not None
         and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]
@@ -89,12 +91,12 @@ def _is_as_reported(view: IncidentView) -> bool:
 
 
 def lines_of(found: Differences, width: int) -> list[str]:
-    """The same for a terminal without a dashboard."""
+    """Render the table and the totals as plain text, for the command line."""
     return ["".join(text for text, _ in line).rstrip() for line in [*table_of(found, width), *_totals(found, width)]]
 
 
 def table_of(found: Differences, width: int) -> list[list[Span]]:
-    """A heading and the rows that decide, or what editors ended with; nothing when only the totals do."""
+    """Render the decisive rows or the editors' final texts. Return nothing if only totals differ."""
     if not found.rows:
         return final_texts.rows_of(found.texts, width, _LABEL) if found.texts is not None else []
     names = [_joined_names(row.names) for row in found.rows]
@@ -123,7 +125,7 @@ def table_of(found: Differences, width: int) -> list[list[Span]]:
 
 
 def _joined_names(names: tuple[str, ...]) -> str:
-    if len(names) <= _NAMES_TOLD_MAX and len(whole := listed(names)) <= _NAMES_MAX:
+    if len(names) <= _NAMES_LISTED_MAX and len(whole := listed(names)) <= _NAMES_MAX:
         return whole
     first = names[0] if len(names[0]) <= _NAMES_MAX else "…" + names[0][1 - _NAMES_MAX :]
     return f"{first} and {len(names) - 1} more" if len(names) > 1 else first
@@ -132,10 +134,10 @@ def _joined_names(names: tuple[str, ...]) -> str:
 def _totals(
     found: Differences, width: int, helps: Mapping[str, str] | None = None, sentences: int = 0
 ) -> list[list[Span]]:
-    """Lists, each wrapped where it has to be. `helps`: what each toggle does, said of those that cure."""
+    """Render the totals and the changed settings. `helps` maps settings to the descriptions shown for the fix."""
     counters = {name: change for name, change in found.totals.items() if name != "violations" or not found.rules}
     counted = {found.rule_words.get(name, name): change for name, change in found.rules.items()} | counters
-    totals = [[(f"{name} ", "dim"), *_value_before_after(_as_figures(change))] for name, change in counted.items()]
+    totals = [[(f"{name} ", "dim"), *_value_before_after(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
         name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in found.settings.items()
     }
@@ -144,7 +146,7 @@ def _totals(
     return [
         *_wrapped_list("totals", totals, width),
         *(
-            _explained(cure, found.settings, helps, sentences or width)
+            _describe_fix(cure, found.settings, helps, sentences or width)
             if helps
             else _wrapped_list("fixed by", [settings[name] for name in cure], width)
         ),
@@ -154,10 +156,10 @@ def _totals(
     ]
 
 
-def _explained(
+def _describe_fix(
     cure: tuple[str, ...], settings: Mapping[str, tuple[str, str]], helps: Mapping[str, str], width: int
 ) -> list[list[Span]]:
-    """Each setting with what it does."""
+    """Render each setting of the fix with its description."""
     told = (f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(helps[name].split())}" for name in cure)
     return [line for number, text in enumerate(told) for line in _labelled("" if number else "fixed by", text, width)]
 
@@ -184,19 +186,19 @@ def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[
     return [*lines, line] if parts else []
 
 
-def _as_figures(change: Change) -> Change:
+def _format_numbers(change: Change) -> Change:
     return Change(*(replace(value, text=figure(value.text)) for value in (change.broken, change.canonical)))
 
 
 def _value_before_after(change: Change) -> list[Span]:
-    struck = change.broken.rank == change.canonical.rank == -1  # it is what the fault did
+    caused_by_fault = change.broken.rank == change.canonical.rank == -1  # bad in both runs, so caused by the fault
     return [
-        *_value_with_sign(change.broken, struck=struck),
+        *_value_with_sign(change.broken, caused_by_fault=caused_by_fault),
         (" → ", "faint"),
-        *_value_with_sign(change.canonical, struck=struck),
+        *_value_with_sign(change.canonical, caused_by_fault=caused_by_fault),
     ]
 
 
-def _value_with_sign(value: Value, *, struck: bool) -> list[Span]:
-    sign, style = (" ▒", "warn") if struck else _SIGNS[value.rank]
+def _value_with_sign(value: Value, *, caused_by_fault: bool) -> list[Span]:
+    sign, style = (" ▒", "warn") if caused_by_fault else _SIGNS[value.rank]
     return [(f"{value.text or '·'}{sign}", style or ("" if value.text else "faint"))]

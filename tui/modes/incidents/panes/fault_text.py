@@ -1,7 +1,6 @@
-"""The faults of a run in a few words: "paused w1 for 2.5 s, inside the window".
+"""Short descriptions of a run's faults, such as "paused w1 for 2.5 s, inside the window".
 
-Law 1: what is alike is said once, with whom it struck; of a cut the smaller side is named.
-Law 2: of faults that come together the one that the card has first matters most: the others only add to it.
+Similar faults are described once, with all their targets. A partition is named after its smaller side.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ PAST_TENSE = {
     "drop_response": "dropped",
     "hold_response": "delayed",
 }
-# The same while it lasts, of one and of several.
+# Present-tense forms for an active fault: singular and plural.
 NOW = {
     "pause": ("is paused", "are paused"),
     "kill": ("is down", "are down"),
@@ -43,7 +42,7 @@ NOW = {
     "loss": ("drops messages", "drop messages"),
     "reset": ("has its connections reset", "have their connections reset"),
 }
-ENDS = ("kill", "term")  # whoever comes back is another process
+ENDS = ("kill", "term")  # faults that end the process
 SHORT = {"drop_response": "drop", "hold_response": "hold"}
 NAMES_MAX = 3
 LEADER = ".leader"
@@ -53,26 +52,26 @@ _NUMBERED_NAME = re.compile(r"(\D+)(\d+)")
 
 
 class Target(NamedTuple):
-    """What a fault affects. `names`: the isolated nodes, the process or role, or the two ends of the links."""
+    """The target of a fault. `names`: the isolated nodes, the process or role, or the two ends of the links."""
 
     kind: Literal["isolated", "all_links", "responses", "between", "one_way", "process"]
     names: tuple[str, ...] = ()
 
 
 def faults_in_words(run: RunView, *, position: bool = True, length: bool = True) -> list[str]:
-    """Describe each kind of fault once, in the order of landing, omitting a fault that lies within a longer one of its kind.
+    """Describe each kind of fault once, in injection order, omitting one that lies within a longer one of its kind.
 
     `position` and `length` select whether the position in the window and the duration are included.
     """
-    alike: dict[tuple[str, bool, str], list[FaultSeen]] = {}
-    for fault in _as_they_came(run.faults):
+    groups: dict[tuple[str, bool, str], list[FaultSeen]] = {}
+    for fault in _in_injection_order(run.faults):
         if any(_is_within(fault, other) for other in run.faults):
             continue
         landed = window_position(run, fault)
         inside = landed is not None and landed.relation == "inside"
-        alike.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
+        groups.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
     texts = []
-    for (do, inside, time), faults in alike.items():
+    for (do, inside, time), faults in groups.items():
         when = f", {position_to_window(run, faults[0])}" if inside and position else ""
         if time and length:
             when = f"{when}, restarted after {time}" if do in ENDS else f" for {time}{when}"
@@ -81,8 +80,8 @@ def faults_in_words(run: RunView, *, position: bool = True, length: bool = True)
     return texts
 
 
-def _as_they_came(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
-    """Law 2."""
+def _in_injection_order(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
+    """Order faults by injection time. Near-simultaneous faults follow spec order, which lists the main one first."""
     together: list[list[FaultSeen]] = []
     for fault in faults:
         if together and fault.landed_ns - together[-1][0].landed_ns <= TOGETHER_NS:
@@ -93,13 +92,13 @@ def _as_they_came(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
 
 
 def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
-    """Whether the other one did the same to the same at that time, and for longer: "slow" at the beginning of a bad time of all links."""
+    """Return whether a link fault lies within a longer fault of the same kind on the same target."""
     same = (fault.do, fault.target) == (other.do, other.target) and fault.do in ON_LINKS
     return same and other.landed_ns <= fault.landed_ns and 0 < fault.ended_ns < other.ended_ns
 
 
 def standing_now(run: RunView, fault: FaultSeen) -> str:
-    """What a fault is while it lasts: "w1 is paused", "all links have added latency"."""
+    """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = target_of(run, fault)
     one, several = NOW.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
     if target.kind == "isolated":
@@ -108,7 +107,7 @@ def standing_now(run: RunView, fault: FaultSeen) -> str:
 
 
 def fault_as_order(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
-    """Describe a fault as a command: "pause w1", "latency all links", "drop checkout>payd". `compact` shortens a list of nodes."""
+    """Describe a fault as a command: "pause w1", "latency all links". `compact` shortens a list of nodes."""
     target = target_of(run, fault)
     if target.kind == "between":
         affected = " | ".join(target.names)
@@ -132,7 +131,7 @@ def _compact_names(names: Sequence[str]) -> str:
 
 
 def texts_that_fit(said: Sequence[str], room: int) -> str:
-    """As many of them as there is room for, and how many more there are."""
+    """Join as many texts as fit in `room` cells, and count the rest."""
     for kept in range(len(said), 0, -1):
         more = f"; and {len(said) - kept} more" if kept < len(said) else ""
         if len(text := "; ".join(said[:kept]) + more) <= room:
@@ -153,7 +152,7 @@ def target_of(run: RunView, fault: FaultSeen) -> Target:
     if fault.do in ON_ANSWERS:
         return Target("responses", (caller, called))
     if len(sides) > 1:
-        return Target("between", tuple(map(_side_in_words, sides)))
+        return Target("between", tuple(map(_abbreviate_side, sides)))
     if fault.do in ON_LINKS and called:
         return Target("one_way", (caller, called))
     return Target("process", (target,))
@@ -177,8 +176,8 @@ def fault_targets_in_words(run: RunView, fault: FaultSeen) -> str:
             return role_in_words(names[0])
 
 
-def _side_in_words(names: Sequence[str]) -> str:
-    """`db4 db5 db6` is "db4–6": each side is told from the other, and has room in a lane."""
+def _abbreviate_side(names: Sequence[str]) -> str:
+    """Abbreviate one side of a link fault to fit a lane label: `db4 db5 db6` becomes "db4–6"."""
     found = [_NUMBERED_NAME.fullmatch(name) for name in names]
     numbers = [int(one[2]) for one in found if one is not None]
     in_a_row = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
@@ -188,7 +187,7 @@ def _side_in_words(names: Sequence[str]) -> str:
 
 
 def role_in_words(name: str) -> str:
-    """`kv.leader` is "the leader of kv", and `db.r3` "rack 3"; a process has its name."""
+    """Describe a role: `kv.leader` is "the leader of kv", `db.r3` is "rack 3". Process names are unchanged."""
     if rack := RACK.fullmatch(name):
         return f"rack {rack[1]}"
     return f"the leader of {name.removesuffix(LEADER)}" if name.endswith(LEADER) else name

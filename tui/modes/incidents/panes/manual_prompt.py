@@ -1,6 +1,6 @@
-"""What a run by hand asks while it stands still: who stands where, what happened then, and which key answers what.
+"""The prompt of a frozen manual run: the injection point, the original fault and the keys that respond.
 
-Law 1: two rows, whole at every width: what finds no room there stands among the keys below.
+The prompt always has two rows. Each row uses the first of several wordings that fits the width.
 """
 
 from __future__ import annotations
@@ -44,33 +44,32 @@ ON_PROCESSES = ("pause", "kill", "term")
 
 
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
-    """The question, and its answers."""
+    """Render the question and the keys that answer it."""
     first = run.asks[0]
     on_links = first.do in ON_LINKS
-    whom = "the network" if on_links else role_in_words(first.target)
-    asked = "Inject a network fault?" if on_links else f"Inject a fault into {whom}?"
+    subject = "the network" if on_links else role_in_words(first.target)
+    question = "Inject a network fault?" if on_links else f"Inject a fault into {subject}?"
     window = _window_description(view, run, first.target)
-    where = window or f"The original fault hit {whom} here"
+    where = window or f"The original fault hit {subject} here"
     why = first.why.removesuffix(".")
-    reasons = [
-        said for said in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if said
-    ]  # a colon stands before it
-    moment = (f"{where}. The run and its clocks are frozen. {asked}", f"{where}. {asked}")
-    in_short = tuple(f"Original fault: {said}. Inject it?" for said in reasons)
+    # The reason follows a colon, so it must not contain one.
+    reasons = [phrase for phrase in (why.replace(": ", "; "), re.split("[:;.] ", why)[0]) if phrase]
+    moment = (f"{where}. The run and its clocks are frozen. {question}", f"{where}. {question}")
+    in_short = tuple(f"Original fault: {phrase}. Inject it?" for phrase in reasons)
     if not window:
-        questions = (*(f"{where}: {said}. {asked}" for said in reasons), *in_short, *moment)
-    else:  # the card's window says what this moment is
+        questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *in_short, *moment)
+    else:  # the spec's window already describes this point
         questions = (*moment, *in_short)
     setting, late = view.set_late(run)
     if late:
         questions = (
-            f"{setting} is set, but {late}. {asked}",
+            f"{setting} is set, but {late}. {question}",
             f"{setting} is set, but {late}. Inject a fault?",
             *questions,
         )
-    questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {asked}")
+    questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {question}")
     happened = offered_fault(run)
-    each = _each(run)
+    each = _all_offered_faults(run)
     by_hand = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
     in_words = ", g to pause 1–9 s, x to kill" if by_hand else ""
     answers = (
@@ -88,15 +87,15 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
 def offered_fault(run: RunView) -> str:
     """Describe the first offered fault, such as "pause w1 for 2.5 s", and count the others."""
     more = len(run.asks) - 1
-    return _fault_in_words(run, run.asks[0]) + (f" (and {more} more)" if more else "")
+    return _describe_offer(run, run.asks[0]) + (f" (and {more} more)" if more else "")
 
 
-def _each(run: RunView) -> str:
+def _all_offered_faults(run: RunView) -> str:
     """Describe all offered faults: "partition kv5 for 10 s, and kill kv1"."""
-    return ", and ".join(dict.fromkeys(_fault_in_words(run, ask) for ask in run.asks))
+    return ", and ".join(dict.fromkeys(_describe_offer(run, ask) for ask in run.asks))
 
 
-def _fault_in_words(run: RunView, ask: AskedFault) -> str:
+def _describe_offer(run: RunView, ask: AskedFault) -> str:
     length = f"{', restart after' if ask.do in ENDS else ' for'} {ask.ms / 1_000:g} s" if ask.ms else ""
     if ask.do in LINK_FAULT_WORDS:
         target = fault_targets_in_words(run, FaultSeen(0, ask.do, ask.target, "", ask.ms, 0))
@@ -105,14 +104,17 @@ def _fault_in_words(run: RunView, ask: AskedFault) -> str:
 
 
 def done(run: RunView) -> str:
-    """ "You paused w1 for 2.5 s, inside the window"; "" where nobody was asked, or something else was done than faults and settings."""
+    """Summarize the user's faults: "You paused w1 for 2.5 s, inside the window".
+
+    Return "" if the run never prompted, had no faults, or had actions other than faults and setting changes.
+    """
     faults = tuple(fault for fault in run.faults if fault.do != "set")
     if not (run.answers and faults) or any(fault.do not in PAST_TENSE for fault in faults):
         return ""
-    told = faults_in_words(replace(run, faults=faults))
-    more = [f"injected {count(len(told) - DONE_MAX, 'more fault')}"] if len(told) > DONE_MAX else []
-    said = [*told[:DONE_MAX], *more]
-    return f"You {', and '.join(part for part in (', '.join(said[:-1]), said[-1]) if part)}"
+    descriptions = faults_in_words(replace(run, faults=faults))
+    more = [f"injected {count(len(descriptions) - DONE_MAX, 'more fault')}"] if len(descriptions) > DONE_MAX else []
+    phrases = [*descriptions[:DONE_MAX], *more]
+    return f"You {', and '.join(part for part in (', '.join(phrases[:-1]), phrases[-1]) if part)}"
 
 
 def _window_description(view: IncidentView, run: RunView, target: str) -> str:

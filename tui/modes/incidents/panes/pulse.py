@@ -1,6 +1,6 @@
-"""Row 2 of the incident screens: every process of both runs, one sign each; once both are judged, their faults.
+"""Row 2 of the incident screens: one glyph per process, or a one-line summary of finished runs.
 
-After a run with other settings than its card has: which, and what they came to.
+The summary lists the faults of a comparable pair, or the changed settings of a single run and their result.
 """
 
 from __future__ import annotations
@@ -17,14 +17,13 @@ from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, grouped, width_of
 
-BEHIND_BYTES = 64 * 1024  # less is what one look at the files leaves
-ROOM_FOR_WORDS = 28  # beside the signs of one side
+BEHIND_BYTES = 64 * 1024  # a smaller backlog is normal between two polls of the record files
+ROOM_FOR_WORDS = 28  # cells reserved beside the glyphs of one side
 ALIKE = "▒ in both runs: "
-MANY = 20  # processes: fewer are always shown one by one
+MANY = 20  # up to this many processes always get a glyph each
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     if ui.screen == "incidents":
         return fit(
             [[(" ↑ ↓ select · enter open · b run broken · c run fixed · v run both", "dim")]],
@@ -39,9 +38,11 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
         return fit([[(f" {ALIKE}", "warn"), (alike, "text")]], width, height, ascii=ui.ascii)
     if not view.busy and (
-        told := _changed_and_judged(view, ui, width) or _set_late(view, ui) or _not_met(view, ui, width)
+        summary := _changed_run_summary(view, ui, width)
+        or _late_fix_summary(view, ui)
+        or _unmet_conditions(view, ui, width)
     ):
-        return fit([told], width, height, ascii=ui.ascii)
+        return fit([summary], width, height, ascii=ui.ascii)
     spans: list[Span] = []
     shown = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
     for side, run in shown.items():
@@ -51,22 +52,21 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             (f"{NAMES[side]} ", "title" if chosen else "dim"),
             ("[", "faint"),
         ]
-        spans += _signs(run, ui, width // len(shown) - ROOM_FOR_WORDS)
+        spans += _process_glyphs(run, ui, width // len(shown) - ROOM_FOR_WORDS)
         spans += [("]", "faint"), (f" {count(sum(run.counts.values()), 'record')} ", "dim")]
         if run.behind >= BEHIND_BYTES:
             spans.append((f"{run.behind // 1024} kB behind ", "warn"))
-    nothing = (
-        " starting a run"
-        if view.busy
-        else " the run stopped before it wrote any records"
-        if view.runs
-        else " no runs yet"
-    )
-    return fit([spans or [(nothing, "dim")]], width, height, ascii=ui.ascii)
+    if view.busy:
+        placeholder = " starting a run"
+    elif view.runs:
+        placeholder = " the run stopped before it wrote any records"
+    else:
+        placeholder = " no runs yet"
+    return fit([spans or [(placeholder, "dim")]], width, height, ascii=ui.ascii)
 
 
 def _faults_that_fit(run: RunView, room: int) -> str:
-    """That there was another fault matters more than where one fell and how long it lasted, which the lanes show."""
+    """List the faults. Drop positions and durations, which the timeline shows, before dropping a fault."""
     forms = [
         faults_in_words(run),
         faults_in_words(run, position=False),
@@ -75,30 +75,34 @@ def _faults_that_fit(run: RunView, room: int) -> str:
     return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= room), forms[-1]), room)
 
 
-def _changed_and_judged(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Of the chosen side, else of the other one: "seeds one → each_rack: FAIL 28 → PASS, fixed"."""
+def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Span]:
+    """Summarize a run with changed settings, selected side first: "seeds one → each_rack: FAIL 28 → PASS, fixed"."""
     for side in sorted(SIDES, key=lambda side: side != ui.of(IncidentState).side):
         outcome = view.runs[side].outcome if side in view.runs else None
         if outcome is None or outcome.by_hand or outcome.verdict not in ("FAIL", "PASS"):
             continue
         had = {toggle.name: (getattr(toggle, side), outcome.toggles.get(toggle.name, "")) for toggle in view.toggles}
-        turned = {name: values for name, values in had.items() if values[0] != values[1]}
-        if turned:
+        modified = {name: values for name, values in had.items() if values[0] != values[1]}
+        if modified:
             passed = outcome.verdict == "PASS"
             before = view.as_card if side == "broken" else 0
             came_to = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
-            whose: Span = (f" {NAMES[side]} ", "title")
+            prefix: Span = (f" {NAMES[side]} ", "title")
             result: list[Span] = [
                 (f"FAIL {grouped(before)} → " if before else "", "bad"),
                 (came_to, "good" if passed else "bad"),
-                (f", {_what_that_shows(view, outcome)}" if before else "", "text"),
+                (f", {_classify_result(view, outcome)}" if before else "", "text"),
             ]
-            return [whose, (f"{_settings_that_fit(turned, width - width_of([whose, *result]) - 2)}: ", "warn"), *result]
+            return [
+                prefix,
+                (f"{_settings_that_fit(modified, width - width_of([prefix, *result]) - 2)}: ", "warn"),
+                *result,
+            ]
     return []
 
 
-def _set_late(view: IncidentView, ui: UiState) -> list[Span]:
-    """Why a run by hand failed although somebody set what cures it."""
+def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
+    """Explain a manual run that failed because the fix was applied too late."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
     setting, late = view.set_late(run) if run is not None else ("", "")
@@ -107,38 +111,38 @@ def _set_late(view: IncidentView, ui: UiState) -> list[Span]:
     return [(f" {NAMES[state.side]} ", "title"), (f"{setting} ", "warn"), (f"was set mid-run: {late}", "text")]
 
 
-def _not_met(view: IncidentView, ui: UiState, width: int) -> list[Span]:
-    """Why a run by hand proves nothing although it did harm: the violations leave no room for that in the verdict's pane."""
+def _unmet_conditions(view: IncidentView, ui: UiState, width: int) -> list[Span]:
+    """List the unmet conditions of an inconclusive manual run whose violations fill the verdict pane."""
     state = ui.of(IncidentState)
     outcome = view.runs[state.side].outcome if state.side in view.runs else None
     if outcome is None or not outcome.by_hand or outcome.verdict != "VACUOUS" or not outcome.violations.count:
         return []
-    whose: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
-    room = width - width_of(whose) - 1
+    prefix: list[Span] = [(f" {NAMES[state.side]} ", "title"), ("inconclusive. Not met: ", "warn")]
+    room = width - width_of(prefix) - 1
     missed = sorted((name for name, met in outcome.conditions().items() if not met), key=len)
-    told = texts_that_fit(missed, room)
-    if len(told) > room:
-        told = f"{count(len(missed), 'condition')}, see VERDICT (tab)"
-    return [*whose, (told, "text")] if missed else []
+    summary = texts_that_fit(missed, room)
+    if len(summary) > room:
+        summary = f"{count(len(missed), 'condition')}, see VERDICT (tab)"
+    return [*prefix, (summary, "text")] if missed else []
 
 
-def _settings_that_fit(turned: dict[str, tuple[str, str]], room: int) -> str:
-    """What they came to stands behind them, and is never cut: the panes have the settings, too."""
-    both = ", ".join(f"{name} {before} → {after}" for name, (before, after) in turned.items())
-    new = ", ".join(f"{name}={after}" for name, (_, after) in turned.items())
-    return next((text for text in (both, new) if len(text) <= room), f"{len(turned)} settings changed")
+def _settings_that_fit(modified: dict[str, tuple[str, str]], room: int) -> str:
+    """Describe changed settings in the longest form that fits, so that the result after them is not truncated."""
+    both = ", ".join(f"{name} {before} → {after}" for name, (before, after) in modified.items())
+    new = ", ".join(f"{name}={after}" for name, (_, after) in modified.items())
+    return next((text for text in (both, new) if len(text) <= room), f"{len(modified)} settings changed")
 
 
-def _what_that_shows(view: IncidentView, outcome: Outcome) -> str:
-    """One pass is no cure where other runs took more than it had."""
+def _classify_result(view: IncidentView, outcome: Outcome) -> str:
+    """Classify a result. A pass with only part of the minimal fix counts as a partial fix."""
     if outcome.verdict != "PASS":
         return "not fixed"
     lacking = view.card.missing_cure(outcome) if view.card is not None else []
     return "partial fix" if view.card is not None and 0 < len(lacking) < len(view.card.cure) else "fixed"
 
 
-def _signs(run: RunView, ui: UiState, room: int) -> list[Span]:
-    """One for each process; of more than there is room for, each sign once, with how many have it."""
+def _process_glyphs(run: RunView, ui: UiState, room: int) -> list[Span]:
+    """Return one glyph per process, or each distinct glyph with a count if they do not fit."""
     signs = [sign_of(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
     if len(signs) <= max(room, MANY):
         return signs

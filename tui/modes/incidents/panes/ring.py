@@ -1,7 +1,7 @@
-"""Servers on the ring that they share: each with the keys before it, who has another's keys, and inside what has become of whom.
+"""A diagram of a consistent-hashing ring, with server status inside it.
 
-Law 1: the figures on the ring name who owns the keys there now: whoever comes next where their own server is out.
-Law 2: a server is out of the ring while the first column says something of it. The second one counts the rows that it was sent.
+Each arc is drawn with the digit of its current owner: its own server, or the next one if that server is out. A server
+is out while the view's first column has a value for it. The second column counts the rows it received.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ WIDTH_LEAST = 44
 HEIGHT_LEAST = 6
 LABEL_CELLS = 10  # "●db3 +1200"
 BETWEEN = " · "
-STEPS = 720  # more than there are cells on any ring
+STEPS = 720  # more than the number of cells on any ring
 
 
 def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]:
-    """For a room of at least `WIDTH_LEAST` × `HEIGHT_LEAST`."""
+    """Render the ring. The area must be at least `WIDTH_LEAST` × `HEIGHT_LEAST`."""
     canvas = Canvas(width, height)
     servers = run.view.ring
     middle_x = (width - 1) / 2
@@ -33,7 +33,7 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     radius_y = middle_y
 
     def place(turn: float) -> Place:
-        """Of a share of the way round, from the top and clockwise."""
+        """Return the position at a fraction of the circle, clockwise from the top."""
         angle = 2 * math.pi * turn - math.pi / 2
         return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
 
@@ -48,7 +48,7 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
 
 
 def _thin_line(steps: list[tuple[Place, int]]) -> list[tuple[Place, int]]:
-    """Each cell once, and none that only fills a corner between its neighbours."""
+    """Drop repeated cells and corner cells, leaving a line one cell thick."""
     line: list[tuple[Place, int]] = []
     for place, step in steps:
         if line and line[-1][0] == place:
@@ -60,29 +60,27 @@ def _thin_line(steps: list[tuple[Place, int]]) -> list[tuple[Place, int]]:
 
 
 def _owner(run: RunView, natural: int) -> int:
-    """Law 1. If all are out, nobody has taken it."""
+    """Return the index of the first server from `natural` on that is in the ring, or `natural` if all are out."""
     servers = run.view.ring
     after = [(natural + turn) % len(servers) for turn in range(len(servers))]
     return next((number for number in after if not _is_out(run, servers[number])), natural)
 
 
 def _is_out(run: RunView, name: str) -> bool:
-    """Law 2."""
     cell = run.rows.get(name, {}).get(0)
     return cell is not None and bool(cell.value)
 
 
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
-    """Its sign on the ring; the name outside, and the rows that it was sent."""
+    """Draw a server's glyph on the ring, and its name and received row count outside."""
     x, y = place
     sign, style = sign_of(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
     sent = run.rows.get(name, {}).get(1)
     gained = f" +{sent.value} " if sent is not None else ""
     left = x < canvas.width // 2 - 1
     canvas.put(x, y, sign, style)
-    canvas.put(
-        x - len(name) - 1 if left else x + len(name) + 1, y, " ", ""
-    )  # else a figure of the ring reads as one of its name
+    # Separate the name from the ring's digits.
+    canvas.put(x - len(name) - 1 if left else x + len(name) + 1, y, " ", "")
     canvas.put(
         x - len(name) if left else x + 1, y, name, "title+cursor" if name == ui.of(IncidentState).process else "title"
     )
@@ -90,12 +88,12 @@ def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tu
 
 
 def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) -> None:
-    """Of whom there is something to tell, in the order of the ring. Where there is no room, the first ones are told in short."""
-    stories = [story for name in run.view.ring if (story := _text_of_server(run, ui, name, width))]
+    """Draw the servers' status texts in ring order. If they do not fit, shorten the first ones."""
+    statuses = [status for name in run.view.ring if (status := _text_of_server(run, ui, name, width))]
     room = canvas.height - 4 if canvas.height > 7 else canvas.height - 2
-    while sum(map(len, stories)) > room and (long := next((story for story in stories if len(story) > 1), None)):
+    while sum(map(len, statuses)) > room and (long := next((status for status in statuses if len(status) > 1), None)):
         long.pop()
-    lines = [line for story in stories for line in story][-room:]
+    lines = [line for status in statuses for line in status][-room:]
     for number, spans in enumerate(lines):
         x = (canvas.width - width) // 2 + 1
         y = (canvas.height - len(lines) + 1) // 2 + number
@@ -105,7 +103,7 @@ def _draw_texts_inside(run: RunView, ui: UiState, canvas: Canvas, width: int) ->
 
 
 def _text_of_server(run: RunView, ui: UiState, name: str, width: int) -> list[list[Span]]:
-    """In one line, or folded under its name."""
+    """Render a server's status, wrapping below its name if necessary."""
     parts = values_of_server(run, name, first=2)
     if not parts and not current_activity(run, name)[0]:
         return []

@@ -1,9 +1,10 @@
-"""One run as the incident wants to be looked at: counters, then a table of what its records say of each thing.
+"""The panel of one run: its state, counters, diagram or table, and charts, as defined by the incident spec.
 
-Law 1: red is a hint of the card's, with a sign beside it; the verdict stands in the first row and comes from the files.
-Law 2: where there is no room for all rows, those that are red on either side stay, and those that the verdict names.
-Law 3: a row stands at the same height on both sides: what is beside each other is the same thing, broken and canonical.
-Law 4: no column is cut. Where there is no room for all, those that decide stay, the same ones on both sides, and the others are counted.
+Invariants:
+- Red values come from the spec's display conditions and carry a glyph. Only the first row shows the verdict.
+- If not all rows fit, rows that are red on either side or named by a violation are kept.
+- Corresponding rows are at the same height on both sides.
+- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import duration, figure, fit, pad, width_of, wrapped
 
 GAP = 2
-CURVE_ROWS = 3  # that cells leave to each curve, if they can
+CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
 LEFT_OUT_CELLS = 4  # "  +2"
 NAME_CELLS_MAX = 24
 RACK_CELLS_MIN = 15  # a narrower rack would truncate the state of its servers
@@ -33,53 +34,50 @@ def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int)
         key = {"broken": "b", "canonical": "c"}[side]
         if view.card is not None and view.card.built and side not in (*view.going, *view.waiting):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
-        return fit(
-            [*lines, *_what_will_happen(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii
-        )
+        return fit([*lines, *_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
     both = [view.runs[one] for one in SIDES if one in view.runs and _has_same_rows(view.runs[one], run)]
     if run.view.counter:
         counters = _counters(run)
         if _do_counters_fit(view, width):
             lines[0] += counters
         else:
-            lines.append(
-                [(" ", ""), *_counters(run, width - 1)[1:-1]]
-            )  # a blank at the end would cost the last one its sign
+            # Drop the trailing space, which could truncate the last counter's glyph.
+            lines.append([(" ", ""), *_counters(run, width - 1)[1:-1]])
     lines += _drawing_or_table(run, both, ui, width, height - len(lines))
     lines += [[(f" {run.view.note}", "dim")]] if run.view.note else []
     lines += curves.rows_of(run, both, width, height - len(lines), ascii=ui.ascii)
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _what_will_happen(view: IncidentView, side: str, width: int, room: int) -> list[Row]:
-    """Before there is anything to see: what the card says will happen, and what the toggles that prevent it do."""
+def _preview(view: IncidentView, side: str, width: int, room: int) -> list[Row]:
+    """Render the placeholder before a run: the incident summary (broken) or the fix's settings (fixed)."""
     if view.card is None or room < 1:
         return []
     if side == "broken":
-        told = [text for key, _, texts in view.card.parts if key == "summary" for text in texts]
-        least = len(told)
+        paragraphs = [text for key, _, texts in view.card.parts if key == "summary" for text in texts]
+        least = len(paragraphs)
     else:
         enough = view.card.cure
-        cures = [toggle for toggle in view.card.toggles if toggle.broken != toggle.canonical]
-        cures.sort(key=lambda toggle: f"{toggle.name}={toggle.canonical}" not in enough)
-        told = [f"{toggle.name}={toggle.canonical}: {' '.join(toggle.help.split())}" for toggle in cures]
-        least = 1  # each setting stands for itself, and those that cure come first
-    for kept in range(len(told), least - 1, -1):
-        lines = [row for text in told[:kept] for row in wrapped(text, width - 1, "text", " ", lines_max=room + 1)]
+        fixes = [toggle for toggle in view.card.toggles if toggle.broken != toggle.canonical]
+        fixes.sort(key=lambda toggle: f"{toggle.name}={toggle.canonical}" not in enough)
+        paragraphs = [f"{toggle.name}={toggle.canonical}: {' '.join(toggle.help.split())}" for toggle in fixes]
+        least = 1  # the settings are independent, and the minimal fix is listed first
+    for kept in range(len(paragraphs), least - 1, -1):
+        lines = [row for text in paragraphs[:kept] for row in wrapped(text, width - 1, "text", " ", lines_max=room + 1)]
         if lines and len(lines) <= room:
             return [(), *lines]
     return []
 
 
 def _drawing_or_table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """The incident's own drawing, else a table."""
+    """Render the incident's diagram, or else a table, or else record counts."""
     if (own := drawing(run, both, ui, width, room)) is not None:
         return own
     return _table(run, both, ui, width, room) if run.view.column else _counts(run)
 
 
 def drawing(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]] | None:
-    """The cluster as it stands; None where the card does not say how, or there is no room."""
+    """Render the diagram that the spec defines. Return None if there is none or it does not fit."""
     view = run.view
     if view.ring and width >= ring.WIDTH_LEAST and room >= ring.HEIGHT_LEAST:
         return ring.rows(run, ui, width, room)
@@ -98,16 +96,16 @@ def drawing(run: RunView, both: list[RunView], ui: UiState, width: int, room: in
 
 
 def _has_same_rows(other: RunView, run: RunView) -> bool:
-    """Law 3 is about the same things: an earlier run of another seed may have had others, which would take the place of these."""
+    """Return whether two runs have the same rows and can be aligned. Runs with different seeds may not."""
     if other.opened is None or run.opened is None:
         return False
-    if not (run.opened.rows or run.view.rows == "process"):  # nobody knew them beforehand: the seed may have named them
+    if not (run.opened.rows or run.view.rows == "process"):  # row names may depend on the seed
         return other.opened.seed == run.opened.seed
     return set(other.opened.rows) == set(run.opened.rows)
 
 
 def _do_counters_fit(view: IncidentView, width: int) -> bool:
-    """Whether on both sides the counters fit behind how the run stands (law 3). The two panes may differ by a cell."""
+    """Return whether the counters fit on the state line on both sides. The panes' widths may differ by one cell."""
     runs = {side: view.runs[side] for side in SIDES if side in view.runs and view.runs[side].opened is not None}
     return all(
         width_of(_state_line(view, side)) + width_of(_counters(run)) <= width - width % 2 for side, run in runs.items()
@@ -115,9 +113,9 @@ def _do_counters_fit(view: IncidentView, width: int) -> bool:
 
 
 def _state_line(view: IncidentView, side: str) -> list[Span]:
-    said, style = run_state_text(view, side)
+    status, style = run_state_text(view, side)
     run = view.runs.get(side)
-    spans: list[Span] = [(f" {said}", style)]
+    spans: list[Span] = [(f" {status}", style)]
     if run is None or run.opened is None:
         return spans
     if changed_by_hand(run):
@@ -128,7 +126,7 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
 
 
 def _counters(run: RunView, room: int = 10_000) -> list[Span]:
-    """Where there is no room for all, those that decide (law 4)."""
+    """Render the counters, keeping the decisive ones if not all fit."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
         sign, style = counter_sign_and_style(run, i)
@@ -142,7 +140,7 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     known = list(dict.fromkeys(name for one in both for name in one.rows))
     of_processes = run.view.rows == "process"
     known = sorted(known, key=lambda name: (len(name), name)) if of_processes else known
-    names = _rows_worth_showing(known, both, max(0, room - 1))
+    names = _select_rows(known, both, max(0, room - 1))
     hidden = len(known) - len(names) + run.rows_left_out
     texts = _texts(run, names)
     named = _named_by_verdict(run)
@@ -161,8 +159,8 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
             sign_of(run.processes[name], run, ascii=ui.ascii) if of_processes and name in run.processes else (" ", "")
         )
         if name in named and not {"bad", "warn"} & worst and not of_processes:
-            sign, worst = ("✖", "bad"), {"bad"}  # what is missing has no cell that could be red
-        spans: list[Span] = [sign, (_short(name), "bad" if "bad" in worst else "")]
+            sign, worst = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
+        spans: list[Span] = [sign, (_truncate_name(name), "bad" if "bad" in worst else "")]
         for i, column_at in at.items():
             pad(spans, column_at)
             spans.append(texts[name][i])
@@ -173,7 +171,7 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
 
 
 def _texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
-    """By row, what stands in each column."""
+    """Map each row to its rendered cells."""
     now_ns = run.ended_ns or run.now_ns
     texts = {name: [_text(run, name, i, now_ns) for i in range(len(run.view.column))] for name in names}
     for name in names if run.view.rows == "process" else ():
@@ -182,21 +180,22 @@ def _texts(run: RunView, names: list[str]) -> dict[str, list[Span]]:
 
 
 def _columns_that_fit(columns: tuple[Column, ...], cells: list[int], room: int) -> list[int]:
-    """Law 4. One cell is kept for the sign that some are missing."""
+    """Return the indexes of the columns that fit, preferring decisive ones and leaving room to count the rest."""
     kept = list(range(len(columns)))
-    while len(kept) > 1 and sum(cells[i] + GAP for i in kept) - GAP > room - (
-        LEFT_OUT_CELLS if len(kept) < len(columns) else 0
-    ):
-        kept.remove(max(kept, key=lambda i: (not _is_judged_column(columns[i]), i)))
+    while len(kept) > 1:
+        reserved = LEFT_OUT_CELLS if len(kept) < len(columns) else 0
+        if sum(cells[i] + GAP for i in kept) - GAP <= room - reserved:
+            break
+        kept.remove(max(kept, key=lambda i: (not _is_decisive_column(columns[i]), i)))
     return kept
 
 
-def _is_judged_column(column: Column) -> bool:
+def _is_decisive_column(column: Column) -> bool:
     return bool(column.bad or column.good or column.same_as or column.until)
 
 
-def _short(name: str) -> str:
-    """What is too long keeps its end: addresses and the like begin alike."""
+def _truncate_name(name: str) -> str:
+    """Truncate a long name at the front, because addresses and similar names share prefixes."""
     return name if len(name) <= NAME_CELLS_MAX else "…" + name[1 - NAME_CELLS_MAX :]
 
 
@@ -214,7 +213,7 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
     column = run.view.column[i]
     if cell is None:
         return "·", "faint"
-    if column.until:  # what stands now, and for how long
+    if column.until:  # the open value and its age
         return (
             ("–", "faint")
             if cell.value is None
@@ -225,23 +224,23 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
     return f"{value_with_gauge(column, cell.value)}{f' {sign}' if sign else ''}", style
 
 
-def _rows_worth_showing(known: list[str], both: list[RunView], room: int) -> list[str]:
-    """Law 2: all, in their order; or the red ones first, then those that the verdict names, then those that are right on one side only,
-    then those on which something stands, then, when all is over, those on which a cure showed, then what changed last.
+def _select_rows(known: list[str], both: list[RunView], room: int) -> list[str]:
+    """Select the rows to show, in their original order, leaving one line to count the omitted ones.
 
-    One row is left to say how many are missing.
+    Priority: red, named by a violation, different between the sides, with an open value, green (unless only one run is
+    in progress), most recently changed.
     """
     if len(known) <= room:
         return known
-    going = [one for one in both if not one.over] or both  # where an earlier run ended says nothing of this one
+    going = [one for one in both if not one.over] or both  # ignore a finished run while another is in progress
     cells = {name: [(one, cell) for one in going for cell in one.rows.get(name, {}).values()] for name in known}
     newest = {name: max((cell.at_ns - one.went_ns for one, cell in cells[name]), default=0) for name in known}
     bad = {name for name in known for one in both if _has_style(one, name, "bad")}
     named = {name for one in both for name in _named_by_verdict(one)}
-    unlike = {name for name in known if _is_unlike(both, name)}
-    stands = {name for name in known for one in both if _has_open_value(one, name)}
+    unlike = {name for name in known if _differs_between_sides(both, name)}
+    still_open = {name for name in known for one in both if _has_open_value(one, name)}
     cured = {name for name in known for one in both if going == both and _has_style(one, name, "good")}
-    decisive = (bad, named, unlike, stands, cured)
+    decisive = (bad, named, unlike, still_open, cured)
     wanted = sorted(known, key=lambda name: (*(name not in group for group in decisive), -newest[name]))
     kept = frozenset(wanted[: max(0, room - 1)])
     return [name for name in known if name in kept]
@@ -258,7 +257,7 @@ def _named_by_verdict(run: RunView) -> frozenset[str]:
 
 
 def _has_open_value(run: RunView, name: str) -> bool:
-    """Whether something that will be taken back has not been yet."""
+    """Return whether a row has a value in an `until` column that has not been cleared yet."""
     cells = run.rows.get(name, {})
     return any(
         column.until and (cell := cells.get(i)) is not None and cell.value is not None
@@ -266,19 +265,19 @@ def _has_open_value(run: RunView, name: str) -> bool:
     )
 
 
-def _is_unlike(both: list[RunView], name: str) -> bool:
-    """Whether a judged pair has it right on one side only."""
+def _differs_between_sides(both: list[RunView], name: str) -> bool:
+    """Return whether a row's values rank differently in two runs that both have verdicts."""
     if len(both) < 2 or any(run.outcome is None for run in both):
         return False
     return any(len({rank_of_cell(run, name, i) for run in both}) > 1 for i in range(len(both[0].view.column)))
 
 
 def _has_style(run: RunView, name: str, style: str) -> bool:
-    """Whether any of its values has this colour."""
+    """Return whether any value in a row has `style`."""
     return any(sign_and_style(run, name, i)[1] == style for i in run.rows.get(name, {}))
 
 
 def _counts(run: RunView) -> list[list[Span]]:
-    """Of an incident without a picture of its own: how many records of each kind there are."""
+    """Render the record counts by kind, for an incident that defines no table or diagram."""
     found = sorted((key, count) for key, count in run.counts.items() if not key.startswith("trace/"))
     return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in found]

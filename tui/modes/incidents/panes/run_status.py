@@ -1,6 +1,6 @@
-"""How a run of an incident stands, in words and signs that all its panes share.
+"""Text and glyphs for the state of runs and processes, shared by the incident panes.
 
-Law 1: while a run goes on there is no verdict: what is shown is that it runs, and for how long.
+A run in progress shows only its elapsed time, never a provisional verdict.
 """
 
 from __future__ import annotations
@@ -21,16 +21,16 @@ PHASES = {
     "waiting": "ready",
     "ending": "checking records",
 }
-CHANGED = "*"  # behind the value of a toggle that is not the card's
-# How the sides are called on the screen.
+CHANGED = "*"  # marks a setting that differs from the spec
+# Display names of the sides.
 NAMES = {"broken": "BROKEN", "canonical": "FIXED"}
 _NUMBERED = re.compile(r"[a-z]+\d+")
-# state -> whose shape and style it borrows
+# process state -> the node state whose glyph and style it uses
 _NODE_STATE_SHOWN = {"waiting": "starting", "up": "follower", "paused": "paused", "gone": "dead", "left": "learner"}
 
 
 def run_state_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
-    """ "FAIL  10 violations", "running 9 of about 21 s", "not run yet" …"""
+    """Describe a run's state: "FAIL  10 violations", "running 9 of about 21 s", "not run yet"."""
     run = view.runs.get(side)
     if side in view.waiting:
         return "queued", "dim"
@@ -48,7 +48,7 @@ def run_state_text(view: IncidentView, side: str, verb: str = "running", *, comp
 
 
 def _progress_text(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> str:
-    """Describe progress, "running 9 of about 21 s", against the previous run's duration or, failing that, the spec's limit."""
+    """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
     run = view.runs[side]
     assert run.opened is not None
     about = view.expected_s.get(side, 0.0)
@@ -60,17 +60,17 @@ def _progress_text(view: IncidentView, side: str, verb: str = "running", *, comp
 
 
 def short_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
-    """Describe a run's state in a few cells: "FAIL 10", "PASS". `verb` and `compact` are passed to `_progress_text`."""
-    said, style = run_state_text(view, side, verb, compact=compact)
+    """Describe a run's state briefly: "FAIL 10", "PASS". `verb` and `compact` apply to a run in progress."""
+    text, style = run_state_text(view, side, verb, compact=compact)
     run = view.runs.get(side)
     if run is not None and run.outcome is not None:
         found = run.outcome.violations.count
         return f"{run.outcome.verdict}{f' {grouped(found)}' if found else ''}", style
-    return said, style
+    return text, style
 
 
 def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str]]:
-    """(toggle, value, style) of those in which the sides differ, and of those that the shown run had otherwise than the card."""
+    """Return (name, value, style) for each setting that differs between the variants or from its default."""
     now = view.shown_settings(side)
     found: list[tuple[str, str, str]] = []
     for toggle in view.toggles:
@@ -85,25 +85,25 @@ def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str
 def _verdict_text(run: RunView) -> Span:
     assert run.outcome is not None
     verdict = run.outcome.verdict
-    said = f"{verdict}  {count(run.outcome.violations.count, 'violation')}" if verdict in ("FAIL", "PASS") else verdict
-    return said, VERDICT_STYLES[verdict]
+    text = f"{verdict}  {count(run.outcome.violations.count, 'violation')}" if verdict in ("FAIL", "PASS") else verdict
+    return text, VERDICT_STYLES[verdict]
 
 
 def elapsed_us(run: RunView) -> int:
-    """Since the workload began, until it ended or now."""
+    """Return how long the workload has been running, or ran."""
     return int(run.worked_s * 1e6)
 
 
 def state_of(process: ProcessSeen, run: RunView) -> str:
-    """ "left" is a process that ended by itself, or with the run."""
+    """Return a process's display state. "left" means that it exited by itself or at the end of the run."""
     if process.state != "gone":
-        return "left" if run.lost else process.state  # a run without a verdict has taken along whoever still worked
+        return "left" if run.lost else process.state  # an aborted run stops all its processes
     with_the_run = bool(run.ended_ns and process.spans and process.spans[-1].from_ns >= run.ended_ns)
     return "left" if process.status >= 0 or with_the_run else "gone"
 
 
 def sign_of(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
-    """Its shape."""
+    """Return the glyph and style for a process's state."""
     like = _NODE_STATE_SHOWN[state_of(process, run)]
     shape, plain, _ = SHAPES[like]
     return plain if ascii else shape, like
@@ -114,12 +114,12 @@ def letter_of(process: ProcessSeen, run: RunView) -> str:
 
 
 def proxied_processes(process: ProcessSeen) -> str:
-    """ "checkout and payd": the two whose link a proxy stands on; "" of all others."""
+    """Name the two ends of a proxy ("checkout and payd"), or return "" for any other process."""
     return " and ".join(process.between)
 
 
 def whom(run: RunView, fault: FaultSeen) -> str:
-    """To whom a fault is done, in the card's words; without members of a group that only runs with other toggles have."""
+    """Return a fault's target without group members that exist only under other settings."""
     words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED.fullmatch(word)]
     return " ".join(words) if any(word in run.processes for word in words) else fault.target
 

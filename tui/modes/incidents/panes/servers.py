@@ -1,7 +1,7 @@
-"""Servers of an incident where they stand in the cluster: the sign of each one's process, what it does now, and what its records say.
+"""The rack diagram, and server labels with process state, current activity and recorded values.
 
-Law 1: the parent's word comes first: who stands still or was killed does nothing, whatever it said last.
-Law 2: what a process said before it was started again is over.
+The process state from the runner takes precedence over the process's own records. Activity that a process reported
+before its latest restart is ignored.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ GAP = 1
 
 
 def racks(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Rack beside rack, their servers below one another; what else is known of them stands under each, where there is room for it."""
+    """Render racks side by side, with each server's values below its name if there is room."""
     placed = run.view.racks
     cells = (width - 1) // len(placed)
     tall = max(map(len, placed.values()))
@@ -42,16 +42,16 @@ def _values_below_name(run: RunView, name: str) -> list[Span]:
 def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     process = run.processes.get(name, ProcessSeen(name))
     chosen = name == ui.of(IncidentState).process
-    said = current_activity(run, name)
+    activity = current_activity(run, name)
     return [
         sign_of(process, run, ascii=ui.ascii),
         (name, "title+cursor" if chosen else "title"),
-        *([(" ", ""), said] if said[0] else []),
+        *([(" ", ""), activity] if activity[0] else []),
     ]
 
 
 def current_activity(run: RunView, name: str) -> Span:
-    """ "paused 1.1 s", "down 9.4 s", or its own last words, by the first column."""
+    """Return "paused 1.1 s", "down 9.4 s", or the process's latest value in the first column."""
     process = run.processes.get(name)
     if process is None or not process.spans:
         return "", ""
@@ -62,13 +62,13 @@ def current_activity(run: RunView, name: str) -> Span:
         case "gone":
             return f"down {since}", "dead"
     cell = run.rows.get(name, {}).get(0)
-    if cell is None or cell.at_ns < _last_start_ns(process):  # law 2
+    if cell is None or cell.at_ns < _last_start_ns(process):
         return "", ""
     return _value(run, name, 0)
 
 
 def _last_start_ns(process: ProcessSeen) -> int:
-    """When it was started last."""
+    """Return the time of the process's latest start."""
     before = ("gone", *(span.state for span in process.spans))
     return max(
         (
@@ -81,7 +81,7 @@ def _last_start_ns(process: ProcessSeen) -> int:
 
 
 def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]]:
-    """What the columns from `first` on say of it; stages speak for themselves."""
+    """Render a server's values from column `first` on. Stage values need no column title."""
     parts: list[list[Span]] = []
     for i, column in enumerate(run.view.column):
         cell = run.rows.get(name, {}).get(i)

@@ -1,7 +1,7 @@
-"""The toggles of the incident, as they stand on each side: what the card says, what was chosen, what was changed while it runs.
+"""The settings pane: each setting's value on both sides.
 
-Law 1: a value that only the next run will have has an arrow before it; without one it is that of the run that is shown, with a star behind
-it where it is not the card's.
+An arrow marks a value that applies only to the next run. A star marks a displayed run's value that differs from the
+spec.
 """
 
 from __future__ import annotations
@@ -15,18 +15,17 @@ from tui.widgets.drawing.spans import fit, pad, window_around, wrapped
 GAP = 2
 LIVE = "live (t)"
 NEXT_RUN = "→ next run"
-ABOUT_FROM = 5  # lines: with fewer there is no room for what a toggle does
+ABOUT_FROM = 5  # minimum height for showing the selected setting's description
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row a toggle, the chosen one among them; below them what it does."""
+    """Render the settings around the selected one, followed by its description."""
     if not view.toggles:
         return fit([[(" no settings", "dim")]], width, height)
     chosen = next((i for i, toggle in enumerate(view.toggles) if toggle.name == ui.of(IncidentState).toggle), 0)
-    said = " ".join(view.toggles[chosen].help.split())
-    about = (
-        wrapped(said, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []
-    )  # whole, before other toggles
+    description = " ".join(view.toggles[chosen].help.split())
+    # The description takes priority over the other settings.
+    about = wrapped(description, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []
     shown = window_around(len(view.toggles), chosen, height - 1 - len(about))
     place = f" {chosen + 1} of {len(view.toggles)}" if len(shown) < len(view.toggles) else ""
     at = _columns(view, [view.toggles[i] for i in shown], place)
@@ -38,13 +37,13 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def cells_wanted(view: IncidentView) -> int:
-    """For the widest of its rows; the verdict beside it gets the rest."""
+    """Return the width of the widest row."""
     last = _columns(view, [*view.toggles], f" {len(view.toggles)} of {len(view.toggles)}")[-1]
-    return last + len(NEXT_RUN if _any_turned(view) else LIVE)
+    return last + len(NEXT_RUN if _any_pending(view) else LIVE)
 
 
 def _columns(view: IncidentView, shown: list[Toggle], place: str) -> list[int]:
-    """Where the values of each side begin, and what stands behind them."""
+    """Return the offsets of each side's values and of the trailing note."""
     at = [GAP + max([len(f"setting{place}"), *(len(toggle.name) for toggle in shown)]) + GAP]
     for side in SIDES:
         at.append(
@@ -54,7 +53,7 @@ def _columns(view: IncidentView, shown: list[Toggle], place: str) -> list[int]:
 
 
 def _value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
-    """The value, and whether it is the next run's only (law 1)."""
+    """Return a setting's display value, and whether it applies only to the next run."""
     next_one = view.settings(side).get(name, "")
     later = side not in view.waiting and not view.goes_on(side) and next_one != view.shown_settings(side).get(name, "")
     return (f"→{next_one}" if later else next_one), later
@@ -65,14 +64,14 @@ def _heading(view: IncidentView, place: str, at: list[int]) -> list[Span]:
     for i, side in enumerate(SIDES):
         pad(spans, at[i])
         spans.append((NAMES[side].lower(), "axis"))
-    if _any_turned(view):
+    if _any_pending(view):
         pad(spans, at[-1])
         spans.append((NEXT_RUN, "warn"))
     return spans
 
 
-def _any_turned(view: IncidentView) -> bool:
-    """Whether an arrow stands before any value."""
+def _any_pending(view: IncidentView) -> bool:
+    """Return whether any value applies only to the next run."""
     return any(_value(view, side, toggle.name)[1] for side in SIDES for toggle in view.toggles)
 
 

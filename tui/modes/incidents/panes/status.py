@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import clip, width_of
 
 
 def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Row]:
-    """The same of the incident screens: ` target w1, broken run   setting fencing   last pause w1`."""
+    """Render the status row: ` target w1, broken run   setting fencing   last pause w1`."""
     state = ui.of(IncidentState)
     spans: list[Span] = [(" ", "")]
     if ui.screen == "run":
@@ -32,7 +32,8 @@ def incident_status_rows(view: IncidentView, ui: UiState, width: int) -> list[Ro
         spans.append((f"{variant_name(state.side)} run", "dim"))
         short = ui.last.shortest
         toggle: list[Span] = [("   setting ", "dim"), (state.toggle or "–", "text")]
-        if not short or width_of([*spans, *toggle]) + len(f"{LAST_LABEL}{short}") <= width:  # else the key t names it
+        # otherwise the footer's label for t names the setting
+        if not short or width_of([*spans, *toggle]) + len(f"{LAST_LABEL}{short}") <= width:
             spans += toggle
     else:
         spans += [("incident ", "dim"), (state.slug or "–", "text")]

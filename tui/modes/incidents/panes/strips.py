@@ -1,8 +1,8 @@
-"""Rows of many cells, each as a strip of shades: where a table is full, and where it is empty, is seen at one look.
+"""Shaded strips that show how full each part of an array is, one strip per row.
 
-Law 1: all strips have one scale: one that is half as long has half as many cells.
-Law 2: where there are more cells than places, a place is the fullest of several cells; a marked cell has its place for itself.
-Law 3: a strip is folded over as many lines as there is room for, the same number in each row.
+Invariants:
+- All strips share one scale and wrap over the same number of lines.
+- A terminal cell that covers several entries shows their maximum, or the mark if any of them is marked.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ PLACES_LEAST = 8
 
 
 def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
-    """A heading, and for each row its other columns with the strip beside them."""
+    """Render a heading, then each row's other columns with its strip beside them."""
     known = sorted(run.rows, key=lambda name: (len(name), name))
     hidden = len(known) - room + 2 if len(known) > room - 1 else 0
     names = known[: max(0, len(known) - hidden)]
@@ -45,7 +45,7 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     longest = max([1, *(len(strip.levels) for strip in found.values())])
     folds = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
     pooled = -(-longest // (places * folds))
-    places = -(-longest // (pooled * folds))  # the longest strip fills all its lines alike
+    places = -(-longest // (pooled * folds))  # spread the longest strip evenly over its lines
     lines = [_in_columns(starts, [(run.view.title, "axis"), *((one.title, "axis") for one in run.view.column)])]
     if pooled > 1:
         long = f", max of {pooled}"
@@ -62,7 +62,7 @@ def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
 
 
 def _strip(run: RunView, name: str, i: int) -> Strip:
-    """An empty one where there is none."""
+    """Decode a row's strip. Return an empty strip if the value is missing or invalid."""
     cell = run.rows.get(name, {}).get(i)
     try:
         return msgspec.convert(cell.value if cell is not None else {"levels": ""}, Strip)
@@ -85,7 +85,7 @@ def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
 
 
 def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
-    """Law 2."""
+    """Render a strip with `pooled` entries per terminal cell."""
     marked = {at // pooled for at in strip.marked}
     used = len(strip.levels) if strip.used is None else strip.used
     cells: list[Span] = []

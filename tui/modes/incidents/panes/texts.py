@@ -1,9 +1,7 @@
-"""What each of several editors shows, one below the other, and where their texts differ.
+"""The live texts of collaborative editors, stacked, with their differences in reverse video.
 
-Law 1: a character that some other editor does not have there is inverted. Differences are those of words first: a word that came in moves
-the rest along, and the rest is the same.
-Law 2: where there is no room for whole texts, all are shown from the line on in which they part: what stands below each other belongs
-together.
+Texts are compared word by word first, so an inserted word does not mark the rest as different. If the texts do not fit,
+all are scrolled to the line where they diverge.
 """
 
 from __future__ import annotations
@@ -19,30 +17,31 @@ from tui.modes.incidents.panes.run_status import sign_of
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import width_of
 
-WIDTH_LEAST, LINES_LEAST = 30, 2  # of an editor, its title included
+WIDTH_LEAST = 30
+LINES_LEAST = 2  # per editor, including its title
 _WORD = re.compile(r"\S*\s*")
 Range = tuple[int, int]
 
 
 def rows(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """For room for `LINES_LEAST` lines of each."""
+    """Render all editors. `room` must allow `LINES_LEAST` lines for each."""
     column = [column.title for column in run.view.column].index(run.view.texts)
     cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
     texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
     each, left = divmod(room, max(1, len(texts)))
-    folded = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
-    first = _parting_line(texts, folded, each - 1) if len({*texts.values()}) > 1 else 0
+    ranges = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
+    first = _first_visible_line(texts, ranges, each - 1) if len({*texts.values()}) > 1 else 0
     lines: list[list[Span]] = []
     for number, (name, text) in enumerate(texts.items()):
         others = [other for one, other in texts.items() if one != name]
         high = each + (number < left) - 1
         lines += [_title(run, ui, name, column, width, alike=all(other == text for other in others))]
-        lines += _lines_of_text(text, differing_characters(text, others), folded[name][first:], high)
+        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], high)
     return lines
 
 
 def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, alike: bool) -> list[Span]:
-    """What matters stands first: half a pane has no room for all, and half a figure says nothing."""
+    """Render an editor's name and sync state, followed by the metrics that fit completely."""
     spans: list[Span] = [sign_of(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
     spans.append(("✓ in sync", "good") if alike else ("differs", "warn"))
     for i, cell in sorted(run.rows[name].items()):
@@ -53,25 +52,25 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, ali
     return spans
 
 
-def _parting_line(texts: dict[str, str], folded: dict[str, list[Range]], high: int) -> int:
-    """Law 2. Up to there all are folded alike: which one is asked does not matter."""
-    parting, _ = same_ends(min(texts.values()), max(texts.values()))
-    within = sum(end <= parting for _, end in next(iter(folded.values())))
-    return max(0, min(within, max(map(len, folded.values())) - high))
+def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], high: int) -> int:
+    """Return the first line to show. All texts wrap identically until they diverge, so any one of them will do."""
+    divergence, _ = same_ends(min(texts.values()), max(texts.values()))
+    within = sum(end <= divergence for _, end in next(iter(ranges.values())))
+    return max(0, min(within, max(map(len, ranges.values())) - high))
 
 
-def _lines_of_text(text: str, different: list[bool], folded: list[Range], high: int) -> list[list[Span]]:
-    """Always so many lines: what is below must not jump."""
+def _lines_of_text(text: str, different: list[bool], ranges: list[Range], high: int) -> list[list[Span]]:
+    """Render exactly `high` lines, so that the content below does not move."""
     lines: list[list[Span]] = [
-        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in folded[:high]
+        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:high]
     ]
-    if lines and high < len(folded):
+    if lines and high < len(ranges):
         lines[-1].append(("…", "dim"))
     return [*lines, *([] for _ in range(high - len(lines)))]
 
 
 def _line_ranges(text: str, width: int) -> list[Range]:
-    """Lines of whole words, as far as a word fits into one."""
+    """Wrap text into (start, end) ranges, splitting only words that are longer than a line."""
     lines = []
     begin = 0
     while len(text) - begin > width:
@@ -93,7 +92,7 @@ def spans_with_differences(text: str, different: list[bool], begin: int, end: in
 
 
 def differing_characters(text: str, others: list[str]) -> list[bool]:
-    """Law 1, by character."""
+    """Return, for each character, whether any of the other texts lacks it."""
     found = [False] * len(text)
     for other in others:
         for begin, end in _parts_missing_in_other(text, other):
@@ -103,7 +102,7 @@ def differing_characters(text: str, others: list[str]) -> list[bool]:
 
 @lru_cache(maxsize=64)
 def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
-    """The parts that the other text does not have there."""
+    """Return the ranges of `text` that `other` lacks."""
     mine = _WORD.findall(text)
     theirs = _WORD.findall(other)
     starts = [0]
@@ -118,7 +117,7 @@ def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
 
 
 def same_ends(one: str, other: str) -> tuple[int, int]:
-    """How many characters are the same at the beginning, and at the end of the rest."""
+    """Return the lengths of the common prefix and of the common suffix of the remainder."""
     least = min(len(one), len(other))
     before = next((i for i in range(least) if one[i] != other[i]), least)
     after = next((i for i in range(least - before) if one[-1 - i] != other[-1 - i]), least - before)

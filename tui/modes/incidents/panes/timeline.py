@@ -1,9 +1,9 @@
-"""The course of the runs: faults and the window above, one lane for each process below, both sides on one scale of time.
+"""The timeline pane: lanes for the faults, the vulnerable window and each process.
 
-Law 1: a lane shows what the parent's word says of the process: it runs, it stands still, it is gone.
-Law 2: broken and canonical have the same scale, so that what is above one another happened after the same time.
-Law 3: a mark is a record that the picture above is made of. Where there is no room for all lanes, those that are quiet on both sides are
-       counted first, and last those of whom the picture above says something bad.
+Invariants:
+- A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
+- Both sides share one time scale.
+- If not all lanes fit, processes without events on either side are hidden first, and those with bad values last.
 """
 
 from __future__ import annotations
@@ -28,15 +28,15 @@ LABEL_CELLS = 23
 NAME_CELLS = 10
 PID_CELLS = LABEL_CELLS - NAME_CELLS - 5
 BOTH_SIDES_CELLS_MIN = 104  # cells; below that only the chosen side
-HORIZON_NS = 4_000_000_000  # a lane is at least so long
+HORIZON_NS = 4_000_000_000  # minimum time span of a lane
 FAULT_LANES_MAX = 3
 STEPS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
 TICK_CELLS = 8
 YOURS = " (you)"
 HAND_CELLS = LABEL_CELLS - 1 - len(YOURS)
 LAST_WORDS_LEAST = 3  # rows
-LANES_LEAST = 3  # before there is room for the window
-# Symbol, style and meaning. A narrow legend drops entries from the end; the window has a labelled lane of its own.
+LANES_LEAST = 3  # process lanes that take priority over the window lane
+# Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
     ("─", "follower", "up"),
     ("‖", "paused", "paused"),
@@ -52,21 +52,21 @@ LANE_SYMBOLS = 6  # the leading entries, which also occur in the demo's timeline
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Side by side where there is room, else the chosen side."""
+    """Render both sides if the width allows it, or else the selected side."""
     state = ui.of(IncidentState)
     sides = [side for side in SIDES if side in view.runs and view.runs[side].opened is not None]
     if not sides:
         return fit([[(" no runs yet", "dim")]], width, height)
     runs = [view.runs[side] for side in sides]
     horizon = horizon_ns(runs)
-    places = _places(runs)
+    priorities = _lane_priorities(runs)
     if len(sides) == 1 or width < BOTH_SIDES_CELLS_MIN:
         side = state.side if state.side in sides else sides[0]
         return fit(
-            _lines_of_side(view.runs[side], side, ui, width, height, horizon, places), width, height, ascii=ui.ascii
+            _lines_of_side(view.runs[side], side, ui, width, height, horizon, priorities), width, height, ascii=ui.ascii
         )
     half = (width - 1) // 2
-    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, horizon, places) for side in SIDES)
+    left, right = (_lines_of_side(view.runs[side], side, ui, half, height, horizon, priorities) for side in SIDES)
     lines: list[list[Span]] = []
     for i in range(min(height, max(len(left), len(right)))):
         spans = list(fit([left[i]], half, 1)[0]) if i < len(left) else []
@@ -86,8 +86,8 @@ def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Ro
     return fit([spans], width, 1, ascii=ascii)[0]
 
 
-def _places(runs: list[RunView]) -> dict[str, int]:
-    """Whose lanes stay: 0 for whom the picture says something bad, 1 for whose lane has anything to tell. The others are not in it."""
+def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
+    """Map processes to lane priorities: 0 with a bad value, 1 with events. Quiet processes are omitted."""
     found = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
         name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
@@ -96,12 +96,12 @@ def _places(runs: list[RunView]) -> dict[str, int]:
 
 
 def horizon_ns(runs: Iterable[RunView]) -> int:
-    """How much time the lanes of these runs show (Law 2)."""
+    """Return the time span that the lanes of these runs share."""
     return max([HORIZON_NS, *(elapsed_us(run) * 1_000 * (105 if run.over else 120) // 100 for run in runs)])
 
 
 class Scale:
-    """Cells of a lane and the time they stand for."""
+    """Maps a run's timestamps to the cells of a lane."""
 
     def __init__(self, run: RunView, cells: int, horizon_ns: int) -> None:
         self.zero_ns = run.went_ns or min(
@@ -116,17 +116,17 @@ class Scale:
 
 
 def has_events(run: RunView, process: ProcessSeen) -> bool:
-    """Whether its lane has anything to tell: marks, or that it was struck. The end of the run itself is nobody's fate."""
-    struck = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
+    """Return whether a process has record marks, or paused, exited or restarted before the workload ended."""
+    had_outage = any(span.state != "up" and (not run.ended_ns or span.from_ns < run.ended_ns) for span in process.spans)
     return (
-        struck
+        had_outage
         or process.lives > 1
         or any(key.partition("/")[2].startswith(f"{process.name}.jsonl:") for key in run.beats)
     )
 
 
 def _lines_of_side(
-    run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, places: dict[str, int]
+    run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, priorities: dict[str, int]
 ) -> list[list[Span]]:
     state = ui.of(IncidentState)
     scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
@@ -137,7 +137,8 @@ def _lines_of_side(
         lines += window
     room = height - len(lines)
     first = sorted(
-        (process.name for process in processes), key=lambda name: -1 if name == state.process else places.get(name, 2)
+        (process.name for process in processes),
+        key=lambda name: -1 if name == state.process else priorities.get(name, 2),
     )
     kept = frozenset(first if len(first) <= room else first[: max(0, room - 1)])
     chosen = state.process if side == state.side else ""
@@ -145,7 +146,7 @@ def _lines_of_side(
         _lane(run, process, scale, ui, chosen=process.name == chosen) for process in processes if process.name in kept
     ]
     if rest := first[len(kept) :]:
-        kind = "more" if places.keys() & set(rest) else "quiet"
+        kind = "more" if priorities.keys() & set(rest) else "quiet"
         way = "↑ ↓ to scroll" if ui.zoom else "z to show"
         lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {way}", "dim")])
     elif side == state.side and state.process in run.processes:
@@ -154,7 +155,7 @@ def _lines_of_side(
 
 
 def _last_traces(run: RunView, name: str, scale: Scale, room: int) -> list[list[Span]]:
-    """What the chosen process traced last, where the lanes leave room: a gap in its own words is the tell-tale of a pause."""
+    """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
     said = [mark for mark in run.marks if mark.process == name]
     if room < LAST_WORDS_LEAST or not said:
         return []
@@ -198,8 +199,8 @@ def _fault_lanes(run: RunView, scale: Scale) -> list[list[Span]]:
 
 
 def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
-    """Those that share a lane: done to the same ones; where these are too many lanes, all of one kind."""
-    # In the order of the card, which is the same on both sides.
+    """Group faults into lanes by kind and target, or by kind alone if that needs too many lanes."""
+    # Use spec order, which is the same on both sides.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
     lanes: dict[tuple[bool, str], list[FaultSeen]] = {}
     for kind in (partial(fault_as_order, run), attrgetter("do")):
@@ -212,7 +213,7 @@ def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
 
 
 def merge_typed_words(faults: Iterable[FaultSeen]) -> list[FaultSeen]:
-    """The words that somebody writes one after the other are one deed: each with a lane of its own, they would hide the faults."""
+    """Merge consecutive `type` actions on one editor, which would otherwise crowd out the faults."""
     found: list[FaultSeen] = []
     for fault in faults:
         if fault.do == "type" and found and (found[-1].do, found[-1].target) == (fault.do, fault.target):
@@ -231,10 +232,10 @@ def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
 
 
 def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Span]:
-    hand = faults[0].step < 0
-    # Whose it is must not be told by its colour alone.
-    said = f"{_lane_name(run, faults, HAND_CELLS)}{YOURS}" if hand else _lane_name(run, faults, LABEL_CELLS - 1)
-    spans = _label(said, "accent" if hand else "warn")
+    manual = faults[0].step < 0
+    # Label manual faults, so that color is not the only signal.
+    said = f"{_lane_name(run, faults, HAND_CELLS)}{YOURS}" if manual else _lane_name(run, faults, LABEL_CELLS - 1)
+    spans = _label(said, "accent" if manual else "warn")
     cells = [" "] * scale.cells
     for fault in faults:
         begin = scale.place(fault.landed_ns)
@@ -242,16 +243,16 @@ def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Spa
         cells[begin : end + 1] = "▒" * (end - begin + 1)
     bars = "".join(cells).rstrip()
     begin = len(bars) - len(bars.lstrip())
-    told = _hits_and_duration(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
-    if told and len(told) + 1 <= scale.cells - len(bars):
-        return [*spans, (bars, "warn"), (f" {told}", "dim")]
-    if told and len(told) + 1 <= begin:  # before the bar
-        return [*spans, (f"{told.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
+    note = _hits_and_duration(run, faults[0]) if len(faults) == 1 else f"×{len(faults)}"
+    if note and len(note) + 1 <= scale.cells - len(bars):
+        return [*spans, (bars, "warn"), (f" {note}", "dim")]
+    if note and len(note) + 1 <= begin:  # before the bar
+        return [*spans, (f"{note.rjust(begin - 1)} ", "dim"), (bars.lstrip(), "warn")]
     return [*spans, (bars, "warn")]
 
 
 def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
-    """How often it struck, for how long, and where it fell."""
+    """Describe a fault's hit count, duration and position relative to the window."""
     lasted = (
         duration(((fault.ended_ns or run.ended_ns or run.now_ns) - fault.landed_ns) // 1_000)
         if fault.ended_ns != fault.landed_ns
@@ -283,18 +284,18 @@ def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chos
     name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
     state = (f"{sign}{letter_of(process, run):<1} ", style)
     spans: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else "")]
-    if process.between:  # what it is called says nothing: its link stands where others have their PID
+    if process.between:  # a proxy's name is uninformative, so show its link in place of the PID
         room = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
         link = _clipped(">".join(process.between), room - 1)
         spans += [(f"{process.name} ", f"title{over}"), state, (f"{link:<{room}}", "dim")]
     else:
         spans += [(name, f"title{over}"), state, (f"{said:<{PID_CELLS}}"[:PID_CELLS], "dim")]
-    assert width_of(spans) == LABEL_CELLS, "lanes begin where faults do"
+    assert width_of(spans) == LABEL_CELLS, "process and fault lanes must align"
     return [*spans, *course_cells(run, process, scale)]
 
 
 def course_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
-    """A lane without its label."""
+    """Render a process lane without its label."""
     cells = [(" ", "")] * scale.cells
     for i, span in enumerate(process.spans):
         if span.state == "gone" and run.phase == "ending" and process.status >= 0:
@@ -319,7 +320,7 @@ def course_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]
 
 
 def _merge_spans(cells: list[Span]) -> list[Span]:
-    """Neighbours of one style as one span."""
+    """Merge adjacent cells that have the same style."""
     spans: list[Span] = []
     for text, style in cells:
         if spans and spans[-1][1] == style:

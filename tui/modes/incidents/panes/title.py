@@ -1,4 +1,4 @@
-"""Row 1 of the incident screens: which incident, how its runs stand, which screens there are."""
+"""Row 1 of the incident screens: the incident, the state of its runs, and the screen tabs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.widgets.tabs import tab_spans, waiting_badge
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row; in a small terminal without the words that only explain. What does not fit then is left out from the right."""
+    """Render the longest form of the title that fits, dropping parts from the right if necessary."""
     right = tab_spans(ui, width)
     room = width - width_of(right) - 1
     full = [[("faultline", "title")], *_parts(view, ui, brief=False)]
@@ -20,10 +20,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     parts = next((form for form in (full, brief, shorter) if _width_needed(form) <= room), shortest)
     left: list[Span] = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
     for place, part in enumerate([*parts, *_seed_and_time_scale(view, ui)]):
-        sign = [(" │ " if not ui.ascii else " | ", "line")] if place else []
-        if width_of([*left, *sign, *part]) > room:
-            break  # what comes after it matters less
-        left += [*sign, *part]
+        separator = [(" │ " if not ui.ascii else " | ", "line")] if place else []
+        if width_of([*left, *separator, *part]) > room:
+            break  # the remaining parts are less important
+        left += [*separator, *part]
     gap = max(1, width - width_of(left) - width_of(right))
     return fit([[*left, (" " * gap, ""), *right]], width, height)
 
@@ -52,8 +52,8 @@ def _parts(
     elif view.by_hand and not brief:
         parts.append([("MANUAL", "warn")])
     together = all(side in view.going and side in view.runs and view.runs[side].phase == "running" for side in SIDES)
-    # Where there is little room, what still runs comes first: how long it takes stands nowhere else. Two verdicts keep their places, which
-    # alone say whose they are, also while the processes of one side still leave.
+    # In the brief form a running side comes first, because its progress is shown nowhere else. The verdicts of a pair
+    # are unlabelled, so they keep their order, even while one side's processes are still exiting.
     for side in sorted(SIDES, key=lambda side: brief and view.pair is None and side not in view.going):
         if side == side_asking or (
             brief and side not in view.runs and side not in (*view.going, *view.waiting) and view.runs
@@ -63,27 +63,20 @@ def _parts(
             if side == max(SIDES, key=view.left_s):
                 parts.append([("both ", "dim"), (short_run_state(view, side, verb, compact=compact)[0], "accent")])
             continue
-        parts.append(
-            [
-                *(
-                    []
-                    if brief and view.pair is not None
-                    else [(f"{NAMES[side].lower()}{_sign_of_change(view, side)} ", "dim")]
-                ),
-                short_run_state(view, side, verb, compact=compact),
-            ]
-        )
+        unlabelled = brief and view.pair is not None
+        label = [] if unlabelled else [(f"{NAMES[side].lower()}{_change_marker(view, side)} ", "dim")]
+        parts.append([*label, short_run_state(view, side, verb, compact=compact)])
         opened = view.runs[side].opened if side in view.runs else None
         if view.mixed and opened is not None and not brief:
             seed = "" if ui.presenting else f" seed {opened.seed}"
             parts[-1].append((f"{seed}{f' time ×{opened.scale:g}' if opened.scale != 1 else ''}", "warn"))
         if brief and not side_asking and side == next(iter(view.by_hand), ""):
-            parts.append([("MANUAL", "warn")])  # before the other side, which may find no room
+            parts.append([("MANUAL", "warn")])  # before the other side, which may not fit
     return parts
 
 
-def _sign_of_change(view: IncidentView, side: str) -> str:
-    """A star behind a side that did not run as its card has it: its verdict is of other settings."""
+def _change_marker(view: IncidentView, side: str) -> str:
+    """Return a star if the side's run used settings other than its defaults."""
     run = view.runs.get(side)
     changed = run is not None and any(
         run.toggles.get(toggle.name, getattr(toggle, side)) != getattr(toggle, side) for toggle in view.toggles
@@ -92,7 +85,7 @@ def _sign_of_change(view: IncidentView, side: str) -> str:
 
 
 def _seed_and_time_scale(view: IncidentView, ui: UiState) -> list[list[Span]]:
-    """What both runs have in common."""
+    """Render the seed and time scale, if the displayed runs share them."""
     common = next((run.opened for run in view.runs.values() if run.opened is not None), None)
     if ui.screen == "incidents" or view.card is None or common is None or view.mixed:
         return []

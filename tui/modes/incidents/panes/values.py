@@ -1,6 +1,6 @@
-"""How a value of an incident's own picture reads: its words, and the sign and style that its column gives it.
+"""Glyphs, styles and gauges for the values in a run panel.
 
-Law 1: what is bad on both sides is what the fault did, and no red stands on a side that passed.
+A bad value that occurs on both sides, or in a run that passed, is shown as an effect of the fault and never in red.
 """
 
 from __future__ import annotations
@@ -16,13 +16,13 @@ _STYLES = {-1: ("✖", "bad"), 0: ("", ""), 1: ("✓", "good")}
 
 
 def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """(sign, style) of what a server says, which stands for itself: what is good beside it changes nothing."""
+    """Return the glyph and style of a server's value, regardless of the other values in its row."""
     rank = rank_of_cell(run, name, i)
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
 
 
 def counter_sign_and_style(run: RunView, i: int) -> tuple[str, str]:
-    """(sign, style) of a counter."""
+    """Return the glyph and style of a counter."""
     counter = run.view.counter[i]
     rank = rank_of(counter, run.counters[i].compared)
     if rank < 0 and not run.over and _may_still_suffice(counter):
@@ -31,12 +31,12 @@ def counter_sign_and_style(run: RunView, i: int) -> tuple[str, str]:
 
 
 def _may_still_suffice(counter: Column) -> bool:
-    """Too few records are no harm while more of them come."""
+    """Return whether a counter has a lower bound that further records may still satisfy."""
     return read_measure(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
 def sign_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
-    """(sign, style) of a row's value in a column."""
+    """Return the glyph and style of a row's value in column `i`."""
     rank = rank_of_cell(run, name, i)
     if rank < 0 and _is_caused_by_fault(run, name, i):
         return ("✓", "good") if is_fault_handled(run, name, i) else CAUSED_BY_FAULT
@@ -44,18 +44,18 @@ def sign_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
 
 
 def is_fault_handled(run: RunView, name: str, i: int) -> bool:
-    """Whether it is bad, and something good beside it tells that the fault was dealt with."""
+    """Return whether a bad value is an effect of the fault and a good value in its row shows that it was handled."""
     bad = rank_of_cell(run, name, i) < 0 and _is_caused_by_fault(run, name, i)
     return bad and any(rank_of_cell(run, name, other) > 0 for other in run.rows[name])
 
 
 def _is_caused_by_fault(run: RunView, name: str, i: int) -> bool:
-    """What is bad on both sides, or on one that passed (Law 1)."""
+    """Return whether a bad value occurs on both sides or in a run that passed."""
     return (name, i) in run.struck or (run.outcome is not None and run.outcome.verdict == "PASS")
 
 
 def value_with_gauge(column: Column, value: object) -> str:
-    """The value, with a bar beside it where the card says when that is full: all bars of a column begin in one line."""
+    """Format a value, with an aligned bar if the column defines a gauge maximum."""
     if not column.gauge or not isinstance(value, int | float):
         return text_of(value)
     return f"{text_of(value).rjust(len(f'{column.gauge:g}'))} {bar(value / column.gauge, GAUGE_CELLS)}"

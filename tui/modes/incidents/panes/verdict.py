@@ -1,4 +1,4 @@
-"""The verdict of the chosen run: violations with their records, coverage, figures; all of it from the sealed files."""
+"""The verdict pane: the selected run's violations, coverage conditions and metrics, from its sealed records."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ VIOLATIONS_LEAST = 3
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The verdict stands first; of the violations as many as fit, the chosen one among them."""
+    """Render the verdict, its conditions, and the violations around the selected one."""
     state = ui.of(IncidentState)
-    said, style = run_state_text(view, state.side)
-    head: list[Span] = [(f" {NAMES[state.side].lower()} ", "dim"), (said, style)]
+    summary, style = run_state_text(view, state.side)
+    head: list[Span] = [(f" {NAMES[state.side].lower()} ", "dim"), (summary, style)]
     run = view.runs.get(state.side)
     if run is None or run.outcome is None:
         why = run.lost if run is not None and run.lost else "the verdict is computed from the records after the run"
@@ -33,11 +33,11 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             ascii=ui.ascii,
         )
     outcome = run.outcome
-    told = [*head, *_rules(run.view, outcome, width - width_of(head))]
+    entries = [*head, *_rules(run.view, outcome, width - width_of(head))]
     figures: list[Span] = [(f"   {name} {figure(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()]
-    lines: list[Sequence[Span]] = [_with_room([*told, *figures], width, kept=len(told))]
+    lines: list[Sequence[Span]] = [_drop_overflow([*entries, *figures], width, kept=len(entries))]
     found = _violations(outcome, ui, width)
-    least = min(len(found), VIOLATIONS_LEAST)  # they matter more than what was exercised
+    least = min(len(found), VIOLATIONS_LEAST)  # violations take priority over conditions
     for part in _conditions_that_fit(outcome, width, height - len(lines) - least):
         lines += part
     room = height - len(lines)
@@ -48,16 +48,16 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[Row]]:
-    """What made it a trial, each whole; where there is no room for all, what was not met stands first, and the rest is counted."""
-    told = [(trouble, " ! ", "bad", "bad") for trouble in outcome.troubles()]
-    told += [
+    """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
+    entries = [(trouble, " ! ", "bad", "bad") for trouble in outcome.troubles()]
+    entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
     ]
     most = max(1, min(LINES_MAX, room))
-    parts = [wrapped(text, width, style, sign, sign_style, lines_max=most) for text, sign, sign_style, style in told]
+    parts = [wrapped(text, width, style, sign, sign_style, lines_max=most) for text, sign, sign_style, style in entries]
     if sum(map(len, parts)) <= room:
         return parts
-    met = [sign_style == "good" for _, _, sign_style, _ in told]
+    met = [sign_style == "good" for _, _, sign_style, _ in entries]
     parts = [parts[i] for i in sorted(range(len(parts)), key=met.__getitem__)]
     met.sort()
     kept = next((n for n in range(len(parts), 0, -1) if sum(map(len, parts[:n])) < room), 0)
@@ -68,25 +68,25 @@ def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[R
 
 
 def _rules(view: View, outcome: Outcome, room: int) -> list[Span]:
-    """What was violated, the most frequent first; those that find no room are counted: half a name says nothing."""
+    """List the violated rules that fit completely, most frequent first, and count the rest."""
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
-        said = "   " + ", ".join(f"{grouped(count)} × {rule_in_words(view, rule)}" for rule, count in rules[:shown])
-        said += f" +{len(rules) - shown}" if shown < len(rules) else ""
-        if width_of([(said, "")]) <= room:
-            return [(said, "bad")]
+        summary = "   " + ", ".join(f"{grouped(count)} × {rule_in_words(view, rule)}" for rule, count in rules[:shown])
+        summary += f" +{len(rules) - shown}" if shown < len(rules) else ""
+        if width_of([(summary, "")]) <= room:
+            return [(summary, "bad")]
     return []
 
 
-def _with_room(spans: list[Span], width: int, kept: int) -> list[Span]:
-    """Whole ones only: half a number would be another one. The first `kept` are there in any case."""
+def _drop_overflow(spans: list[Span], width: int, kept: int) -> list[Span]:
+    """Drop trailing spans until the row fits, so that no number is truncated. Always keep the first `kept`."""
     while len(spans) > kept and width_of(spans) > width:
         spans = spans[:-1]
     return spans
 
 
 def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
-    """Each in full: folded where it has no room in one row, and with its records where they have room beside it."""
+    """Render each violation, wrapped, with its record locations if they fit on the same row."""
     found: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
         chosen = i == min(ui.of(IncidentState).finding, len(outcome.violations.evidence) - 1)
@@ -95,5 +95,5 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
         )
         head: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else ""), ("✖ ", "bad"), *first[1:]]
         beside = [] if more else [(f"  {record}", "dim") for record in evidence.records]
-        found.append([tuple(_with_room([*head, *beside], width, kept=len(head))), *more])
+        found.append([tuple(_drop_overflow([*head, *beside], width, kept=len(head))), *more])
     return found

@@ -1,4 +1,4 @@
-"""Screen 5: all incidents by family with their last verdicts, and the card of the chosen one."""
+"""The catalog screen: all incidents with their latest verdicts, and the details of the selected one."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from tui.widgets.themes import ThemeStyles
 
 
 class RecordsScreen(Overlay):
-    """Raw records, each under the place where it stands. The row of keys stays in sight below it: they do what they do without it."""
+    """Shows raw records below their file locations. The footer stays visible and its keys keep working."""
 
     TITLE_TEXT = "RAW RECORDS"
     LETS_KEYS_THROUGH = True

@@ -1,4 +1,4 @@
-"""The runs of one incident beside each other: its own picture of both, their course with the faults, toggles, and the verdict."""
+"""The run screen: both run panels or their comparison, the timeline, the settings and the verdict."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ from tui.shell.screen import ModeScreen
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
-FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
-COURSE_FRAME = 4  # its frame, the axis and the window
+FRAME_LINES = 6  # title, pulse, narrator, status and footer
+COURSE_FRAME = 4  # border, axis and window lane
 COURSE_LINES_MAX = 11
 COURSE_LINES_MAX_WIDE = 16
 COURSE_LINES_MAX_STACKED = 8
-COURSE_LINES_LEAST = 8  # which it keeps beside a comparison that wants room
+COURSE_LINES_LEAST = 8  # kept even if the comparison needs more room
 BELOW_LINES = 6
 BELOW_LINES_WIDE = 12
 PICTURE_LINES_MIN = 7
@@ -46,7 +46,7 @@ class RunScreen(ModeScreen):
     _compares = False
     _ascii = False
     _toggles_cells = 0
-    _comparison_lines = 0  # what it wants, with its frame; 0: none is shown
+    _comparison_lines = 0  # preferred height including the border; 0 if the comparison is hidden
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
@@ -59,17 +59,17 @@ class RunScreen(ModeScreen):
             yield self.framed("findings")
 
     def shown_panes(self) -> tuple[Pane, ...]:
-        """What differs is there once both sides are judged."""
+        """Return the panes, including the comparison only once it is available."""
         return self.PANES if self._compares else self.PANES[:-1]
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        """The comparison takes the place of the two pictures, unless one of them is chosen."""
+        """Repaint, showing the comparison in place of the run panels unless one of them has the focus."""
         assert isinstance(view, IncidentView)
         self._ascii = ui.ascii
         if self._compares != (view.differences is not None):
             self._compares = not self._compares
             self._layout_key = ()
-        if self._toggles_cells != (wanted := cells_wanted(view) + 2):  # its frame
+        if self._toggles_cells != (wanted := cells_wanted(view) + 2):  # plus the border
             self._toggles_cells = wanted
             self._layout_key = ()
         compared = self._compares and ui.pane > len(SIDES)
@@ -80,12 +80,12 @@ class RunScreen(ModeScreen):
         return super().repaint(view, ui, position)
 
     def crowd(self, view: View) -> int:
-        """The lanes of the course: processes and faults."""
+        """Return the number of timeline lanes for processes and faults."""
         assert isinstance(view, IncidentView)
         return max((len(run.processes) + min(3, len(run.faults)) for run in view.runs.values()), default=0)
 
     def beside(self, pane: str, view: View, room: int) -> Row:
-        """Return the timeline's legend, or a run's distinguishing settings with those that the user changed first."""
+        """Return a pane's subtitle: a key hint, the timeline's legend, or a run's settings with changed ones first."""
         assert isinstance(view, IncidentView)
         if pane == "differences":
             return (("   enter ", "key"), ("all rows", "dim"))
@@ -94,16 +94,16 @@ class RunScreen(ModeScreen):
         if pane not in SIDES:
             return ()
         toggles = sorted(differing_toggles(view, pane), key=lambda toggle: toggle[2] != "warn")
-        told = tuple((f"  {name}={value}", style) for name, value, style in toggles)
-        told = (("  earlier run", "warn"), *told) if view.earlier(pane) else told
-        return whole_parts(told, room)
+        labels = tuple((f"  {name}={value}", style) for name, value, style in toggles)
+        labels = (("  earlier run", "warn"), *labels) if view.earlier(pane) else labels
+        return whole_parts(labels, room)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:
         assert isinstance(view, IncidentView)
         return incident_status_rows(view, ui, width)
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """On a small terminal a picture has the course below it, once there is one, and toggles the verdict."""
+        """Return the panes that accompany the focused one on a small terminal."""
         room = self.size.height - FRAME_LINES - COURSE_LINES_MAX_STACKED
         pairs = {"toggles": ("findings",), "findings": ("toggles",)}
         if chosen in ("broken", "canonical"):
@@ -111,7 +111,7 @@ class RunScreen(ModeScreen):
         return pairs.get(chosen, ())
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """The course takes what its lanes need and a comparison leaves, the pictures get the rest."""
+        """Size the timeline to its lanes, within the space a comparison leaves. The run panels get the rest."""
         self.query_one("#toggles").styles.width = (
             "1fr" if self.single else min(self._toggles_cells, self.size.width * 3 // 5)
         )
@@ -127,13 +127,13 @@ class RunScreen(ModeScreen):
             below.height = "1fr"
 
     def _course_lines(self, lanes: int, left: int = 0) -> int:
-        """`left`: what a comparison leaves; 0: there are pictures above, which use all they get."""
+        """Return the timeline's height. `left` is the space a comparison leaves, or 0 if run panels are shown."""
         most = left or (COURSE_LINES_MAX_WIDE if self.has_class("-wide") else COURSE_LINES_MAX)
         return min(most, COURSE_FRAME + max(1, lanes))
 
 
 def whole_parts(parts: Row, room: int) -> Row:
-    """As many as there is room for, and how many are missing: half a setting would be another one."""
+    """Keep the leading parts that fit completely, and count the rest."""
     kept = len(parts)
     while kept and width_of(parts[:kept]) + LEFT_OUT_CELLS * (kept < len(parts)) > room:
         kept -= 1
