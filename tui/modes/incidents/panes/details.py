@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from tui.modes.incidents.view import IncidentView, Toggle
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import fit, wrapped
+from tui.widgets.drawing.spans import fit, width_of, wrapped
 
-LINES_MAX = 12
+LINES_MAX = 40  # per paragraph; the pane scrolls
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -24,7 +24,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _lines(view: IncidentView, width: int) -> list[Row]:
     card = view.card
     assert card is not None
-    lines: list[Row] = [((f" {card.n:02} {card.title}", "title"),)]
+    lines: list[Row] = wrapped(card.title, width - 1, "title", f" {card.n:02} ", "title")
     if not card.built:
         problem = f"invalid spec: {card.wrong}" if card.wrong else "not implemented (report only)"
         lines += wrapped(problem, width - 2, "bad" if card.wrong else "warn", " ")
@@ -45,4 +45,8 @@ def _setting_rows(toggle: Toggle, width: int) -> list[Row]:
     )
     hot = "  live" if toggle.hot else ""
     head: Row = ((f"  {toggle.name}", "title"), (f"  {values}", "accent" if differs else "dim"), (hot, "warn"))
-    return [head, *wrapped(toggle.help, width - 2, "dim", "    ")]
+    description = wrapped(toggle.help, width - 2, "dim", "    ", lines_max=LINES_MAX)
+    if width_of(head) <= width:
+        return [head, *description]
+    name, (_, style), live = head
+    return [(name, live), *wrapped(values, width - 2, style, "    ", lines_max=LINES_MAX), *description]

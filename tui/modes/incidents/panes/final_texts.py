@@ -14,6 +14,7 @@ from tui.state import Span
 from tui.widgets.drawing.spans import ELLIPSIS, listed
 
 GAP = 2
+WORD_MAX = 12  # an excerpt may end inside a longer word
 LEAD = 4  # about 1/LEAD of a line is context before the divergence
 
 
@@ -62,5 +63,7 @@ def _excerpt(text: str, begin: int, room: int, right: str | None = None) -> list
     before = ELLIPSIS if begin else ""
     after = ELLIPSIS if begin + room - len(before) < len(text.rstrip()) else ""
     end = min(len(text), begin + room - len(before) - len(after))
+    if after and (blank := text.rfind(" ", max(begin, end - WORD_MAX), end)) > begin:
+        end = blank + 1  # do not end in the middle of a word
     different = [False] * len(text) if right is None else differing_characters(text, [right])
     return [(before, "dim"), *spans_with_differences(text, different, begin, end), (after, "dim")]

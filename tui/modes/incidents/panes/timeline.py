@@ -32,6 +32,7 @@ HORIZON_NS = 4_000_000_000  # minimum time span of a lane
 FAULT_LANES_MAX = 3
 STEPS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
 TICK_CELLS = 8
+ABBREVIATION_MIN = 3  # letters
 YOURS = " (you)"
 HAND_CELLS = LABEL_CELLS - 1 - len(YOURS)
 LAST_WORDS_LEAST = 3  # rows
@@ -174,6 +175,15 @@ def _clipped(text: str, cells: int) -> str:
     return text if len(text) <= cells else text[: cells - 1] + "…"
 
 
+def _link_label(ends: tuple[str, ...], cells: int) -> str:
+    """Name a proxy's link, abbreviating the caller if necessary: "amer.>warehouse"."""
+    label = ">".join(ends)
+    kept = cells - len(label) + len(ends[0]) - 1
+    if len(label) > cells and kept >= ABBREVIATION_MIN:
+        return ">".join((f"{ends[0][:kept]}.", *ends[1:]))
+    return _clipped(label, cells)
+
+
 def _axis(side: str, scale: Scale, horizon_ns: int) -> list[Span]:
     spans = _label(NAMES[side], "heading")
     step_s = next((step for step in STEPS_S if step * 1e9 / scale.cell_ns >= TICK_CELLS), STEPS_S[-1])
@@ -286,7 +296,7 @@ def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chos
     spans: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else "")]
     if process.between:  # a proxy's name is uninformative, so show its link in place of the PID
         room = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
-        link = _clipped(">".join(process.between), room - 1)
+        link = _link_label(process.between, room - 1)
         spans += [(f"{process.name} ", f"title{over}"), state, (f"{link:<{room}}", "dim")]
     else:
         spans += [(name, f"title{over}"), state, (f"{said:<{PID_CELLS}}"[:PID_CELLS], "dim")]
