@@ -1,4 +1,4 @@
-"""A talk in the app, over one real pair of runs: from the question to the lesson with one key."""
+"""The demo mode in the running app."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tui.modes.incidents.view import IncidentView
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(180)]
 
 
-async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
+async def test_next_step_key_only_dismisses_an_overlay() -> None:
     ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
     app = FaultlineApp(IdleSession(), EMPTY, ui)
     async with app.run_test(size=(80, 24)) as pilot:
@@ -40,7 +40,28 @@ async def test_what_was_opened_by_mistake_goes_with_the_next_key() -> None:
     assert app.store.ui.of(DemoState) == ui.of(DemoState)
 
 
-async def test_one_key_plays_a_real_pair(tmp_path: Path) -> None:
+async def test_demo_starts_with_the_question_and_a_running_clock(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tui.modes.demo.controller.TICK_S", 0.01)
+    ui = ui_state(DemoState(("stale-lock-holder",), recorded=True), screen="demo", lab=False)
+    options = DashboardOptions([IncidentsMode(tmp_path)], begin=lambda app: app.context.controller(DemoMode).enter())
+    app = FaultlineApp(IdleSession(), EMPTY, ui, staging=options)
+    changed = asyncio.Event()
+    app.store.listen(changed.set)
+    async with app.run_test(size=(80, 24)) as pilot:
+        while not (app.store.ui.of(DemoState).gone_s and app.store.get(IncidentView).card):
+            changed.clear()
+            await changed.wait()
+        monkeypatch.undo()
+        await painted(pilot)
+        demo = load("stale-lock-holder").card.demo
+        assert demo is not None
+        assert demo.question in text_of(app, "stage")
+
+
+@pytest.mark.exhaustive
+async def test_next_step_key_presents_a_real_pair(tmp_path: Path) -> None:
     ui = ui_state(DemoState(("stale-lock-holder",)), screen="demo", lab=False)
     app = FaultlineApp(
         IdleSession(),

@@ -1,4 +1,4 @@
-"""The keys of a talk: one plays it, and no other does harm."""
+"""The demo controller: steps, agenda, freezing and the fallback to recordings."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ STOPS = ("stale-lock-holder", "election-storm")
 
 
 class Shown:
-    """Takes note of which recorded pairs are played."""
+    """A fake playback that logs the pairs it is asked to play."""
 
     def __init__(self, asked: list[str]) -> None:
         self._pairs_requested = asked
@@ -47,7 +47,7 @@ class Shown:
 
 
 class Stage:
-    """The keyboard before a stage, whose runs go on until they are ended."""
+    """A test harness for the demo's keys, with fake runs that last until they are stopped."""
 
     def __init__(self) -> None:
         self.store = Store(EMPTY, ui_state(DemoState(STOPS), screen="demo", lab=False))
@@ -140,7 +140,7 @@ async def entered() -> Stage:
     return stage
 
 
-async def test_one_key_plays_the_talk() -> None:
+async def test_next_step_key_advances_through_the_demo() -> None:
     stage = await entered()
     assert stage.asked == ["stale-lock-holder", "set up"]
     steps = [(await stage.press("n")).step for _ in DemoState.STEPS[1:]]
@@ -151,7 +151,7 @@ async def test_one_key_plays_the_talk() -> None:
     stage.close()
 
 
-async def test_who_presses_the_letter_of_an_answer_does_no_harm() -> None:
+async def test_answer_letters_have_no_effect() -> None:
     stage = await entered()
     for step in ("question", "broken", "remedies"):
         before = [*stage.asked]
@@ -161,7 +161,7 @@ async def test_who_presses_the_letter_of_an_answer_does_no_harm() -> None:
     stage.close()
 
 
-async def test_going_back_does_nothing_to_a_run() -> None:
+async def test_going_back_does_not_affect_runs() -> None:
     stage = await entered()
     demo = await stage.press("n", "p", "p", "pageup")
     assert demo.step == "question"
@@ -169,7 +169,7 @@ async def test_going_back_does_nothing_to_a_run() -> None:
     stage.close()
 
 
-async def test_a_clean_stage_has_new_runs_and_all_its_time() -> None:
+async def test_restart_creates_new_runs_and_resets_the_clock() -> None:
     stage = await entered()
     await stage.press("n", "n", "n")
     stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), left_s=7))
@@ -179,7 +179,7 @@ async def test_a_clean_stage_has_new_runs_and_all_its_time() -> None:
     stage.close()
 
 
-async def test_a_clean_stage_does_not_tell_what_became_of_the_runs_before_it() -> None:
+async def test_restart_hides_the_aborted_runs() -> None:
     stage = await entered()
     over = incidents_at()
     stage.store.publish(over)
@@ -199,17 +199,17 @@ async def test_a_clean_stage_does_not_tell_what_became_of_the_runs_before_it() -
     stage.close()
 
 
-async def test_of_several_incidents_in_a_row_only_the_last_is_set_up() -> None:
+async def test_only_the_latest_requested_incident_is_set_up() -> None:
     stage = await entered()
     for key in ("N", "P", "A", "N"):
         stage.keyboard.press(key)
-    stage.keyboard.press("n")  # before anything of it is up
+    stage.keyboard.press("n")  # before any run is ready
     await stage.settled()
     assert stage.asked[2:] == ["go broken", "election-storm", "go broken", "set up"]
     stage.close()
 
 
-async def test_a_recorded_pair_takes_the_place_of_what_runs_only_where_there_is_one() -> None:
+async def test_recording_replaces_live_runs_only_if_it_exists() -> None:
     stage = await entered()
     await stage.press("n", "V")
     assert stage.said == ["none is kept"]
@@ -222,7 +222,7 @@ async def test_a_recorded_pair_takes_the_place_of_what_runs_only_where_there_is_
     stage.close()
 
 
-async def test_no_key_of_a_lab_or_a_run_is_there() -> None:
+async def test_lab_and_run_keys_are_inactive() -> None:
     stage = await entered()
     before = stage.store.ui
     own = {key for action in MODES.offered(before) for key in action.keys}
@@ -233,7 +233,7 @@ async def test_no_key_of_a_lab_or_a_run_is_there() -> None:
     stage.close()
 
 
-async def test_one_q_does_not_empty_the_screen() -> None:
+async def test_quit_needs_confirmation() -> None:
     stage = await entered()
     await stage.press("q", "p", "q")
     assert stage.left == 0
@@ -245,14 +245,14 @@ async def test_one_q_does_not_empty_the_screen() -> None:
     stage.close()
 
 
-async def test_the_ends_of_the_talk_are_told() -> None:
+async def test_first_and_last_incident_are_reported() -> None:
     stage = await entered()
     await stage.press("P", "N", "N")
     assert stage.said == ["this is the first incident", "this is the last incident: press q to quit"]
     stage.close()
 
 
-async def test_the_list_goes_to_any_incident_and_away_with_any_other_key() -> None:
+async def test_agenda_opens_an_incident_and_closes_on_other_keys() -> None:
     stage = await entered()
     assert (await stage.press("escape")).chosen == 0
     assert (await stage.press("down", "down", "up", "down")).chosen == 1
@@ -267,14 +267,14 @@ async def test_the_list_goes_to_any_incident_and_away_with_any_other_key() -> No
 
 
 def _came_to(verdict: str, side: str = "broken") -> IncidentView:
-    """One side of a real pair, with another verdict."""
+    """Return one side of the recorded pair with another verdict."""
     view = incidents_at(0, (side,))
     run = view.runs[side]
     assert run.outcome is not None
     return replace(view, runs={side: replace(run, outcome=replace(run.outcome, verdict=verdict))})
 
 
-async def test_a_run_that_proves_nothing_gives_way_to_a_pair_that_did_but_only_once_its_step_has_come() -> None:
+async def test_inconclusive_run_falls_back_to_a_recording_at_its_step() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
     stage.store.publish(_came_to("VACUOUS"))
@@ -291,7 +291,7 @@ async def test_a_run_that_proves_nothing_gives_way_to_a_pair_that_did_but_only_o
     stage.close()
 
 
-async def test_a_run_that_comes_to_what_it_should_stays_and_so_does_one_without_a_better() -> None:
+async def test_run_is_kept_if_its_verdict_is_expected_or_no_recording_exists() -> None:
     for verdict, kept_runs in (("FAIL", (Path("a"), Path("b"))), ("ERROR", ())):
         stage = await entered()
         stage.kept = kept_runs
@@ -304,7 +304,7 @@ async def test_a_run_that_comes_to_what_it_should_stays_and_so_does_one_without_
         stage.close()
 
 
-async def test_a_run_that_does_not_begin_is_waited_for_ten_seconds() -> None:
+async def test_late_run_falls_back_after_ten_seconds() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
     stage.store.publish(replace(incidents_at(0.5, ("broken",)), runs={}))
@@ -317,7 +317,7 @@ async def test_a_run_that_does_not_begin_is_waited_for_ten_seconds() -> None:
     stage.close()
 
 
-async def test_a_recorded_talk_runs_nothing() -> None:
+async def test_recorded_demo_starts_no_runs() -> None:
     stage = Stage()
     stage.kept = (Path("broken"), Path("canonical"))
     stage.store.ui = with_fields(stage.store.ui, replace(stage.store.ui.of(DemoState), recorded=True))
@@ -333,7 +333,7 @@ async def test_a_recorded_talk_runs_nothing() -> None:
     stage.close()
 
 
-async def test_what_stands_goes_on_with_the_same_key_or_with_the_next_step() -> None:
+async def test_freeze_ends_with_the_same_key_or_the_next_step() -> None:
     stage = await entered()
     assert not (await stage.press("space")).stands
     stage.store.publish(incidents_at(0.5, ("broken",)))
@@ -345,7 +345,7 @@ async def test_what_stands_goes_on_with_the_same_key_or_with_the_next_step() -> 
     stage.close()
 
 
-async def test_a_run_that_would_take_too_long_gives_way_before_it_begins() -> None:
+async def test_slow_run_falls_back_before_it_starts() -> None:
     stage = await entered()
     stage.kept = (Path("broken"), Path("canonical"))
     for about_s, said in (

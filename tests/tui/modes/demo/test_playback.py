@@ -1,4 +1,4 @@
-"""A recorded pair on the stage: each side waits for its step, and comes to the verdict that it had."""
+"""Playback of a recorded pair in the demo."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def front(monkeypatch: pytest.MonkeyPatch) -> Front:
     return Front()
 
 
-async def test_each_side_begins_with_its_step_and_ends_with_its_verdict(front: Front) -> None:
+async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Front) -> None:
     playback = PairPlayback(front)
     playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
     await front.until_told()
@@ -57,7 +57,7 @@ async def test_each_side_begins_with_its_step_and_ends_with_its_verdict(front: F
     assert len({view.runs["broken"].now_ns for view in front.told}) > 2
 
 
-async def test_what_the_room_has_seen_is_there_at_once(front: Front) -> None:
+async def test_presented_side_is_complete_immediately(front: Front) -> None:
     playback = PairPlayback(front)
     playing = asyncio.create_task(playback.play(kept().slug, PAIR, told=("broken",)))
     while not any(run.outcome for run in front.view.runs.values()):
@@ -67,7 +67,7 @@ async def test_what_the_room_has_seen_is_there_at_once(front: Front) -> None:
     await playing
 
 
-async def test_what_stands_still_goes_on_where_it_stood(front: Front) -> None:
+async def test_paused_playback_resumes_at_the_same_position(front: Front) -> None:
     playback = PairPlayback(front)
     playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
     playback.go("broken")
@@ -86,7 +86,7 @@ async def test_what_stands_still_goes_on_where_it_stood(front: Front) -> None:
     await playing
 
 
-async def test_what_cannot_be_read_is_raised(front: Front, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unreadable_recording_raises(front: Front, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     with pytest.raises(RecordsBroken, match="is missing"):
         await PairPlayback(front).play(kept().slug, PAIR)

@@ -1,4 +1,4 @@
-"""The app before a finished run of an incident: its panes, its raw records, and back to the list."""
+"""The run screen and the records overlay in the running app."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ async def test_enter_on_a_violation_opens_its_raw_records(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize(("key", "screen"), [("6", "faults"), ("tab", "run")])
-async def test_the_keys_below_the_raw_records_do_what_they_say(tmp_path: Path, key: str, screen: str) -> None:
+async def test_footer_keys_work_in_the_records_overlay(tmp_path: Path, key: str, screen: str) -> None:
     run_dir = stale_lock_run(
         tmp_path / "20260101-000000.000-stale-lock-holder-broken", [charged("order-1", who) for who in ("w2", "w1")]
     )

@@ -1,4 +1,4 @@
-"""What the dashboard does about a machine that is too busy for an incident's times."""
+"""Time scaling and warnings on an overloaded machine."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ BUSY = "high CPU load may have affected this run: retry, or use --scale 4"
 
 
 @pytest.mark.parametrize(("asked", "scales", "says"), [(None, [4.0, 4.0], 2), (2.0, [2.0, 2.0], 0)])
-async def test_a_busy_machine_stretches_the_times_unless_a_scale_is_asked_for(
+async def test_busy_machine_raises_the_scale_unless_one_is_given(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, asked: float | None, scales: list[float], says: int
 ) -> None:
     begun = requests(monkeypatch)
@@ -36,17 +36,17 @@ async def test_a_busy_machine_stretches_the_times_unless_a_scale_is_asked_for(
     demo = load(SLUG).card.demo
     assert demo is not None
     monkeypatch.setattr(runs_module, "scale_here", lambda _: 1)
-    await house.incident_runs.run(SLUG, ("broken",), waits=True)  # for a room that wants to follow it
+    await house.incident_runs.run(SLUG, ("broken",), waits=True)  # the demo's minimum scale
     assert begun[-1].options.scale == demo.scale > 1
     assert house.said == [("this machine is busy: running with --scale 4 (longer timeouts)", False)] * says
 
 
 @pytest.mark.parametrize(("verdict", "wanted", "said"), [("FAIL", 4, [(BUSY, True)]), ("FAIL", 1, []), ("PASS", 4, [])])
-async def test_where_the_cure_failed_it_is_said_whether_the_machine_has_become_busy(
+async def test_failed_fixed_run_warns_about_increased_load(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, verdict: str, wanted: int, said: list[tuple[str, bool]]
 ) -> None:
     class Judging(Kept):
-        """A seat at either of the two runs that were kept; the canonical one came to `verdict`."""
+        """A fake session that replays a recorded run, with `verdict` for the fixed side."""
 
         def __init__(self, side: str) -> None:
             self._side = side
@@ -72,7 +72,7 @@ async def test_where_the_cure_failed_it_is_said_whether_the_machine_has_become_b
 
 
 @pytest.mark.parametrize("wanted", [1, 4])
-def test_a_pair_on_the_command_line_says_it_too(
+def test_command_line_pair_warns_about_increased_load(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], wanted: int
 ) -> None:
     twice = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]

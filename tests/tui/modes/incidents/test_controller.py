@@ -1,4 +1,4 @@
-"""Keys before incidents: what they choose, what they ask of the incident_runs, and what is refused in one line."""
+"""The incident controller: selection, run requests, commands and error messages."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ PANES = {"incidents": IncidentsScreen.PANES, "run": RunScreen.PANES}
 
 
 class FakeRuns:
-    """Records what it is asked."""
+    """A fake run manager that logs its requests."""
 
     def __init__(self) -> None:
         self.asked: list[tuple[object, ...]] = []
@@ -44,13 +44,13 @@ class FakeRuns:
         self.asked.append(("load",))
 
     def list_reported(self) -> None:
-        """It is there."""
+        """Do nothing: the view is already loaded."""
 
     def turn_to(self, slug: str) -> None:
         self.asked.append(("turn to", slug))
 
     async def read(self, slug: str) -> None:
-        """Nothing was kept."""
+        """Do nothing: there are no stored runs."""
 
     async def open(self, run_dir: Path) -> None:
         self.asked.append(("open", run_dir.name))
@@ -76,7 +76,7 @@ class FakeRuns:
 
 
 class Bench:
-    """The keyboard before a pair of runs."""
+    """A test harness for the keys of the incident screens."""
 
     def __init__(self, view: IncidentView | None = None, **ui: object) -> None:
         chosen = {"screen": "run", "slug": SLUG, **ui}
@@ -100,7 +100,7 @@ class Bench:
     def ui(self) -> UiState:
         return self.store.ui
 
-    # ---- the dashboard's part ---------------------------------------------------------------------------------------
+    # ---- dashboard --------------------------------------------------------------------------------------------------
 
     def say(self, text: str, *, bad: bool = False) -> None:
         self.said.append(text)
@@ -141,12 +141,12 @@ class Bench:
         ("t", ("broken", "set fencing on")),
     ],
 )
-def test_a_key_asks_for_runs(key: str, asked: tuple[str, ...]) -> None:
+def test_run_keys_request_runs(key: str, asked: tuple[str, ...]) -> None:
     assert Bench().press(key).incident_runs.asked == [asked]
 
 
 @pytest.mark.parametrize("action", [a for a in MODES.actions if a.group == "incidents"], ids=lambda a: a.name)
-def test_every_action_before_an_incident_is_done_by_something(action: Action) -> None:
+def test_every_incident_action_has_a_handler(action: Action) -> None:
     bench = Bench(screen="incidents" if action.scope == "catalog" else "run")
     if action.name == "side-broken":
         bench.press("right")
@@ -155,8 +155,8 @@ def test_every_action_before_an_incident_is_done_by_something(action: Action) ->
     assert bench.incident_runs.asked or bench.said or bench.opened or bench.ui != before
 
 
-def test_where_nothing_has_run_yet_enter_runs_both() -> None:
-    """Not as long as nobody knows whether something has: then it means the records."""
+def test_enter_runs_both_variants_of_an_untried_incident() -> None:
+    """Until stored runs have been read, enter opens the records instead."""
     unread = replace(incidents_at(), runs={}, differences=None)
     assert Bench(unread).press("enter").incident_runs.asked == []
     untried = Bench(replace(unread, read=True))
@@ -164,13 +164,13 @@ def test_where_nothing_has_run_yet_enter_runs_both() -> None:
     assert Bench(replace(incidents_at(), read=True)).press("enter").incident_runs.asked == []
 
 
-def test_a_pause_asks_for_how_long_and_can_be_left() -> None:
+def test_pause_prompts_for_a_duration_and_can_be_cancelled() -> None:
     assert Bench().press("g", "3").incident_runs.asked == [("broken", "pause w1 3s")]
     assert Bench().press("g", "enter").incident_runs.asked == [("broken", "pause w1 3s")]
     assert Bench().press("g", "escape").incident_runs.asked == []
 
 
-def test_arrows_choose_in_the_pane_that_is_chosen() -> None:
+def test_arrows_move_the_cursor_of_the_focused_pane() -> None:
     bench = Bench()
     assert bench.press("down").ui.of(IncidentState).process == "w2"
     assert bench.press("tab", "down").ui.of(IncidentState).process == "fraud"  # the course has the same cursor
@@ -181,21 +181,21 @@ def test_arrows_choose_in_the_pane_that_is_chosen() -> None:
     assert bench.press("enter").opened == ["records"]
 
 
-def test_what_differs_is_what_one_comes_to_and_enter_shows_every_row() -> None:
+def test_comparison_gets_the_focus_and_enter_shows_all_rows() -> None:
     bench = Bench()
     bench.incident_keys.publish(incidents_at())
     assert bench.pane() == "differences"
     assert bench.press("enter").pane() == "broken"
 
 
-def test_beside_what_differs_a_setting_is_turned_on_the_broken_side_whichever_ran_last() -> None:
+def test_comparison_changes_settings_on_the_broken_side() -> None:
     bench = Bench(incidents_at(sides=("broken",))).press("right")
     assert bench.ui.of(IncidentState).side == "canonical"
     bench.incident_keys.publish(incidents_at())
     assert bench.ui.of(IncidentState).side == "broken"
 
 
-def test_only_the_chosen_sides_picture_is_on_the_way_of_tab() -> None:
+def test_tab_skips_the_unselected_run_panel() -> None:
     bench = Bench()
     assert [bench.press("tab").pane() for _ in range(4)] == ["course", "toggles", "findings", "broken"]
     bench.press("right")
@@ -204,7 +204,7 @@ def test_only_the_chosen_sides_picture_is_on_the_way_of_tab() -> None:
 
 
 def with_a_proxy() -> IncidentView:
-    """A run whose card has a failpoint, and a link on which a proxy knows the calls."""
+    """Return a run with a failpoint and an RPC proxy."""
     view = incidents_at(1.6)
     run = view.runs["broken"]
     assert run.opened is not None
@@ -223,17 +223,17 @@ def typed(text: str) -> tuple[str, ...]:
     return tuple(line.text for line in bench.ui.prompt.preview)
 
 
-def test_the_command_line_offers_what_the_run_has_for_answers_and_failpoints() -> None:
+def test_command_line_completes_response_faults_and_failpoints() -> None:
     assert "drop-response" in typed("dr")[0]
     assert typed("drop-response ")[0] == "w1"
     assert typed("drop-response w1 ")[0] == ">"
-    assert typed("drop-response w1 > ")[0] == "payd"  # of bytes to redis nobody knows which are answers
+    assert typed("drop-response w1 > ")[0] == "payd"  # the byte-level Redis proxy cannot identify responses
     assert typed("arm ")[0] == "pay.before_charge@w1"
     assert typed("arm pay.before_charge@w1 ")[0] == "pause  crash  term  delay"
     assert typed("hold-response w1 > payd ")[0] == "800ms"
 
 
-def test_the_command_line_says_what_will_come_of_it() -> None:
+def test_command_line_previews_the_effect() -> None:
     assert typed("drop-response w1 > payd")[0] == "payd handles the next call from w1, but no response arrives."
     assert typed("arm pay.before_charge@w1 crash")[0].startswith("When w1 next reaches pay.before_charge, it crashes")
     assert all(part in typed("arm pay@w1 crash")[-1] for part in ("column 5: 'pay@w1'", "pay.before_charge@w1"))
@@ -244,7 +244,7 @@ def test_the_command_line_says_what_will_come_of_it() -> None:
     assert bench.incident_runs.asked == [("broken", "hold-response w1 > payd 800ms 2")]
 
 
-def test_the_command_line_speaks_of_the_runs_processes() -> None:
+def test_command_line_uses_the_process_names_of_the_run() -> None:
     bench = Bench().press("colon", *"pause w1 2s")
     assert bench.incident_runs.asked == []
     assert bench.press("enter").incident_runs.asked == [("broken", "pause w1 2s")]
@@ -257,7 +257,7 @@ def test_the_command_line_speaks_of_the_runs_processes() -> None:
     assert bench.press("enter").said == [prompt.preview[0].text]
 
 
-def test_tab_completes_what_there_is() -> None:
+def test_tab_completes_commands() -> None:
     bench = Bench().press("colon", *"cr", "tab", *"pa", "tab")
     assert bench.ui.prompt is not None
     assert bench.ui.prompt.value == "crash payd "
@@ -265,13 +265,13 @@ def test_tab_completes_what_there_is() -> None:
     assert bench.incident_runs.asked == [("broken", "set fencing off")]
 
 
-def test_the_command_line_of_a_run_recalls_what_was_given() -> None:
+def test_command_line_recalls_history() -> None:
     bench = Bench().press("colon", *"pause w1 2s", "enter", "colon", "up")
     assert bench.ui.prompt is not None
     assert bench.ui.prompt.value == "pause w1 2s"
 
 
-def test_the_list_is_walked_and_an_incident_opened() -> None:
+def test_catalog_navigation_opens_an_incident() -> None:
     bench = Bench(screen="incidents").press("down")
     assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
     assert bench.incident_runs.asked == [("turn to", "lock-leak-crash")]
@@ -280,7 +280,7 @@ def test_the_list_is_walked_and_an_incident_opened() -> None:
     assert scrolled.ui.scroll == 10
 
 
-def test_an_incident_is_found_while_its_name_is_written() -> None:
+def test_search_selects_a_match_while_typing() -> None:
     bench = Bench(screen="incidents").press("slash", *"LEAK")
     assert bench.ui.of(IncidentState).slug == "lock-leak-crash"
     assert bench.ui.prompt is not None
@@ -291,19 +291,19 @@ def test_an_incident_is_found_while_its_name_is_written() -> None:
     assert bench.press("slash", *"02", "enter").ui.of(IncidentState).slug == SLUG
 
 
-def test_what_was_done_to_one_incident_is_not_told_of_the_next() -> None:
+def test_switching_incidents_clears_the_last_action() -> None:
     bench = Bench().press("t")
     assert bench.ui.last.text == bench.press("5").ui.last.text == "set fencing on (broken)"
     assert bench.press("down").ui.last.text == ""
     assert Bench(screen="live", last=StatusText("cut n3 | rest")).press("5").ui.last.text == ""
 
 
-def test_what_is_run_is_the_incident_under_the_cursor() -> None:
+def test_run_key_uses_the_selected_incident() -> None:
     bench = Bench(screen="incidents").press("down", "v")
     assert bench.incident_runs.asked == [("turn to", "lock-leak-crash"), ("run", "lock-leak-crash", *SIDES)]
 
 
-def test_what_runs_elsewhere_is_not_ended_from_here() -> None:
+def test_stop_does_not_affect_another_incident() -> None:
     other = replace(
         incidents_at(), card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=incidents_at(1.6)
     )
@@ -312,12 +312,12 @@ def test_what_runs_elsewhere_is_not_ended_from_here() -> None:
     assert bench.said == ["stale-lock-holder is the running incident: select it and press s to stop it"]
 
 
-def test_whoever_runs_one_side_from_the_list_is_before_that_side() -> None:
+def test_running_one_side_from_the_catalog_selects_it() -> None:
     bench = Bench(screen="incidents").press("c")
     assert (bench.ui.screen, bench.ui.of(IncidentState).side, bench.pane()) == ("run", "canonical", "canonical")
 
 
-def test_escape_goes_from_a_run_to_the_list_to_the_lab() -> None:
+def test_escape_goes_from_run_to_catalog_to_lab() -> None:
     bench = Bench()
     assert bench.press("escape").ui.screen == "incidents"
     assert bench.press("escape").ui.screen == "live"
@@ -325,39 +325,39 @@ def test_escape_goes_from_a_run_to_the_list_to_the_lab() -> None:
     assert Bench().press("1").ui.screen == "live"
 
 
-def test_without_a_lab_there_is_nowhere_to_go_back_to() -> None:
+def test_escape_stays_in_the_catalog_without_a_lab() -> None:
     bench = Bench(lab=False)
     assert bench.press("escape", "escape").ui.screen == "incidents"
     assert bench.press("1").ui.screen == "incidents"
     assert bench.said == ["no lab is running: run faultline without arguments to start one"]
 
 
-def test_a_zoom_is_left_before_the_run() -> None:
+def test_escape_leaves_zoom_before_the_run_screen() -> None:
     assert Bench().press("z", "escape").ui.screen == "run"
 
 
-def test_disarmed_nothing_is_harmed() -> None:
+def test_disarmed_keys_inject_no_faults() -> None:
     bench = Bench(armed=False)
     assert bench.press("x", "g").incident_runs.asked == []
     assert bench.said == ["keyboard disarmed: press ! to arm it"] * 2
     assert bench.press("right", "v").incident_runs.asked == [("run", SLUG, *SIDES)]
 
 
-def test_a_run_that_is_over_is_visited_on_its_side() -> None:
+def test_opening_a_finished_run_selects_its_side() -> None:
     bench = Bench(replace(incidents_at(), runs={"canonical": incidents_at().runs["canonical"]}, differences=None))
     bench.incident_keys.visit(Path("/runs/one"))
     assert bench.incident_runs.asked == [("load",), ("open", "one")]
     assert (bench.ui.of(IncidentState).side, bench.pane()) == ("canonical", "canonical")
 
 
-def test_what_is_chosen_exists() -> None:
+def test_selections_stay_valid() -> None:
     assert Bench(process="n1", toggle="nothing").ui.of(IncidentState).process == "w1"
     gone = Bench(replace(incidents_at(), runs={}))
     assert gone.press("down", "x").incident_runs.asked == []
-    assert gone.said  # nothing runs that could be crashed
+    assert gone.said  # no running process to crash
 
 
-def test_an_incident_without_toggles_has_none_chosen_and_names_that_nothing_runs() -> None:
+def test_incident_without_settings_has_no_selection_and_reports_no_run() -> None:
     bench = Bench(toggle="fencing", process="w1")
     view = bench.store.get(IncidentView)
     assert view.card is not None
@@ -368,7 +368,7 @@ def test_an_incident_without_toggles_has_none_chosen_and_names_that_nothing_runs
     assert bench.said == ["column 7: 'w1' is not a process: none is running"]
 
 
-def test_whoever_writes_in_an_editor_sends_each_word_when_it_is_whole() -> None:
+def test_write_prompt_sends_each_completed_word() -> None:
     bench = Bench(view_of("ot-divergence", three_texts()), slug="ot-divergence", process="bob")
     bench.press("w", "h", "i", "space", "u")
     assert bench.incident_runs.asked == [("broken", "type bob hi")]
@@ -381,17 +381,17 @@ def test_whoever_writes_in_an_editor_sends_each_word_when_it_is_whole() -> None:
     assert bench.ui.prompt is None
 
 
-def test_where_nobody_edits_anything_there_is_nothing_to_write_in() -> None:
+def test_write_needs_an_editor() -> None:
     bench = Bench().press("w")
     assert (bench.incident_runs.asked, bench.said) == ([], ["no editor is running"])
 
 
-def test_a_run_that_stands_still_is_answered_with_one_key() -> None:
+def test_manual_prompt_is_answered_with_one_key() -> None:
     going = incidents_at(0.1, ("broken",))
     asks = (AskedFault("pause", "w1", 2_500.0),)
     view = replace(going, runs={"broken": replace(going.runs["broken"], asks=asks)})
     bench = Bench(view, process="w2")
-    assert bench.ui.of(IncidentState).process == "w1"  # whom the question is about
+    assert bench.ui.of(IncidentState).process == "w1"  # the prompt's target
     assert bench.press("enter").incident_runs.asked == [("broken", "as it happened")]
     assert Bench(view).press("space").incident_runs.asked == [("broken", "nothing")]
     assert Bench(view).press("g", "3").incident_runs.asked == [("broken", "pause w1 3s")]

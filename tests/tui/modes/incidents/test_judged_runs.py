@@ -1,4 +1,4 @@
-"""Between a verdict and the end of the last process: whoever has read the verdict goes on at once, and no key is lost."""
+"""Keys pressed between a run's verdict and the end of its shutdown."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened
 from tui.modes.incidents import runs as runs_module
 
 
-async def test_a_run_that_is_asked_for_after_the_verdict_begins_when_the_last_one_has_left(
+async def test_run_requested_after_the_verdict_waits_for_shutdown(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     may_leave = asyncio.Event()
@@ -34,7 +34,7 @@ async def test_a_run_that_is_asked_for_after_the_verdict_begins_when_the_last_on
     assert house.incident_runs.view.runs.keys() == {"broken", "canonical"}
 
 
-def test_a_setting_that_is_turned_after_the_verdict_is_for_the_next_run() -> None:
+def test_setting_changed_after_the_verdict_applies_to_the_next_run() -> None:
     over = incidents_at()
     leaving = replace(over, going=("broken",), chosen={"broken": {"fencing": "on"}})
     assert leaving.leaves

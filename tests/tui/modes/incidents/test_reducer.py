@@ -1,4 +1,4 @@
-"""What is chosen on a screen fits what is there."""
+"""Automatic selection of a setting when runs start and end."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tui.modes.incidents.reducer import with_existing_run_choices
 from tui.modes.incidents.state import IncidentState
 
 
-def test_a_run_that_waits_for_its_start_leads_to_a_toggle_that_can_be_turned_in_it() -> None:
+def test_queued_run_selects_a_live_setting() -> None:
     over, card = incidents_at(), incidents_at().card
     assert card is not None
     cold_first = tuple(sorted(card.toggles, key=lambda toggle: (toggle.hot, toggle.broken == toggle.canonical)))
@@ -23,7 +23,7 @@ def test_a_run_that_waits_for_its_start_leads_to_a_toggle_that_can_be_turned_in_
     assert ui.of(IncidentState).turn == ("fencing → on", "→ on", "fencing")
 
 
-def test_a_run_that_is_over_leads_back_from_what_was_not_turned_to_what_cures() -> None:
+def test_finished_run_moves_from_an_unchanged_setting_to_the_fix() -> None:
     over, card = incidents_at(), incidents_at().card
     assert card is not None
     alike = next(toggle for toggle in card.toggles if toggle.broken == toggle.canonical)
@@ -38,7 +38,7 @@ def test_a_run_that_is_over_leads_back_from_what_was_not_turned_to_what_cures() 
     )
 
 
-def test_who_turned_a_part_of_the_cure_is_led_to_the_rest_of_it() -> None:
+def test_partial_fix_selects_the_missing_setting() -> None:
     over, card = incidents_at(sides=("broken",)), incidents_at().card
     assert card is not None
     both = replace(card, cure=("lock=raft", "fencing=on"))

@@ -1,4 +1,4 @@
-"""The incident_runs before real runs: a pair at once, one after the other, touched, called off; and what is said when it cannot be."""
+"""`IncidentRuns` with real and fake runners: scheduling, commands, cancellation and errors."""
 
 from __future__ import annotations
 
@@ -24,50 +24,50 @@ from tui.modes.incidents.view import IncidentView
 SLUG = "stale-lock-holder"
 
 
-class House:
-    """A incident_runs, what it said, and a bell for each change of its view."""
+class Harness:
+    """An `IncidentRuns` with its notifications, and an event that is set on every view change."""
 
     def __init__(self, runs: Path, **settings: object) -> None:
         self.said: list[tuple[str, bool]] = []
         self.views: list[IncidentView] = []
-        self._bell = asyncio.Event()
+        self._view_changed = asyncio.Event()
         self.incident_runs = IncidentRuns(
-            runs, self._first_changed_file, lambda text, bad: self.said.append((text, bad)), Settings(**settings)
+            runs, self._on_view_changed, lambda text, bad: self.said.append((text, bad)), Settings(**settings)
         )  # type: ignore[arg-type]
 
-    def _first_changed_file(self, view: IncidentView) -> None:
+    def _on_view_changed(self, view: IncidentView) -> None:
         self.views.append(view)
-        self._bell.set()
+        self._view_changed.set()
 
     async def until(self, wanted: Callable[[IncidentView], object]) -> None:
         while not wanted(self.incident_runs.view):
-            self._bell.clear()
-            await self._bell.wait()
+            self._view_changed.clear()
+            await self._view_changed.wait()
 
     def run(self, side: str) -> RunView:
         return self.incident_runs.view.runs[side]
 
 
-async def opened(runs: Path, **settings: object) -> House:
-    house = House(runs, **settings)
-    await house.incident_runs.load()
-    await house.incident_runs.look(SLUG)
-    return house
+async def opened(runs: Path, **settings: object) -> Harness:
+    harness = Harness(runs, **settings)
+    await harness.incident_runs.load()
+    await harness.incident_runs.look(SLUG)
+    return harness
 
 
-async def test_the_list_is_all_that_was_reported(tmp_path: Path) -> None:
-    house = await opened(tmp_path)
-    assert len(house.incident_runs.view.listed) == 24
-    card = house.incident_runs.view.card
+async def test_catalog_lists_all_reported_incidents(tmp_path: Path) -> None:
+    harness = await opened(tmp_path)
+    assert len(harness.incident_runs.view.listed) == 24
+    card = harness.incident_runs.view.card
     assert card is not None
     assert card.slug == SLUG
     assert [toggle.name for toggle in card.toggles if toggle.hot] == ["fencing"]
     assert {key for key, _, _ in card.parts} >= {"summary", "report", "patterns", "canonical", "faults", "lesson"}
-    assert house.incident_runs.view.runs == {}
+    assert harness.incident_runs.view.runs == {}
 
 
-async def test_before_the_first_run_here_it_is_known_how_long_it_takes(tmp_path: Path) -> None:
-    """From the card, at the pace that was asked for."""
+async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -> None:
+    """The estimate comes from the spec, at the requested scale."""
     usual_s = load(SLUG).card.scenario.usual_s
     view = (await opened(tmp_path, scale=2.0)).incident_runs.view
     assert view.untried
@@ -75,50 +75,46 @@ async def test_before_the_first_run_here_it_is_known_how_long_it_takes(tmp_path:
     assert view.expected_both_s > 2 * max(usual_s)
 
 
-async def test_what_is_not_built_is_shown_and_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bare = Entry(entry(SLUG).row, None)
     assert not card_of(bare).built
-    house = await opened(tmp_path)
+    harness = await opened(tmp_path)
     monkeypatch.setattr(runs_module, "entry", lambda slug: bare)
     with pytest.raises(UsageError, match="not implemented"):
-        await house.incident_runs.run(SLUG, ("broken",))
+        await harness.incident_runs.run(SLUG, ("broken",))
 
 
-async def test_what_nothing_runs_on_cannot_be_asked(tmp_path: Path) -> None:
-    house = await opened(tmp_path)
+async def test_command_without_a_run_is_rejected(tmp_path: Path) -> None:
+    harness = await opened(tmp_path)
     with pytest.raises(UsageError, match="no broken run is in progress"):
-        house.incident_runs.ask(SLUG, "broken", "pause w1")
-    house.incident_runs.view = replace(house.incident_runs.view, waiting=("broken",))
+        harness.incident_runs.ask(SLUG, "broken", "pause w1")
+    harness.incident_runs.view = replace(harness.incident_runs.view, waiting=("broken",))
     with pytest.raises(UsageError, match="the broken run is still starting"):
-        house.incident_runs.ask(SLUG, "broken", "pause w1")
+        harness.incident_runs.ask(SLUG, "broken", "pause w1")
 
 
-async def test_a_choice_that_makes_no_sense_is_refused(tmp_path: Path) -> None:
-    house = await opened(tmp_path)
-    house.incident_runs.choose(SLUG, "broken", "ttl_ms", "500")
-    assert house.incident_runs.view.settings("broken")["ttl_ms"] == "500"
+async def test_invalid_setting_is_rejected(tmp_path: Path) -> None:
+    harness = await opened(tmp_path)
+    harness.incident_runs.choose(SLUG, "broken", "ttl_ms", "500")
+    assert harness.incident_runs.view.settings("broken")["ttl_ms"] == "500"
     with pytest.raises(UsageError, match="expected one of"):
-        house.incident_runs.choose(SLUG, "broken", "ttl_ms", "1")
-    assert house.incident_runs.view.chosen == {"broken": {"ttl_ms": "500"}}
+        harness.incident_runs.choose(SLUG, "broken", "ttl_ms", "1")
+    assert harness.incident_runs.view.chosen == {"broken": {"ttl_ms": "500"}}
 
 
-async def test_a_setting_that_was_tried_alone_is_not_taken_along_when_both_sides_run_again(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Kept)
-    house = await opened(tmp_path)
-    runs = house.incident_runs
+    harness = await opened(tmp_path)
+    runs = harness.incident_runs
     runs.choose(SLUG, "broken", "fencing", "off")
     await runs.run(SLUG, ("broken",))
     await runs.run(SLUG, ("broken",))
     with monkeypatch.context() as calm:
-        calm.setattr(
-            runs_module, "holds", lambda *_: False
-        )  # no fault of the card would land: nothing runs, and nothing is forgotten
+        calm.setattr(runs_module, "holds", lambda *_: False)  # no fault would be injected, so nothing runs or is reset
         with pytest.raises(UsageError, match="no fault to inject"):
             await runs.run(SLUG, ("broken",), by_hand=True)
     assert runs.view.chosen == {"broken": {"fencing": "off"}}
-    runs.choose(SLUG, "broken", "ttl_ms", "500")  # and this one was not tried
+    runs.choose(SLUG, "broken", "ttl_ms", "500")  # not tried yet
     await runs.run(SLUG, ("broken", "canonical"))
     assert runs.view.chosen == {"broken": {"fencing": "off", "ttl_ms": "500"}}
     runs.choose(SLUG, "broken", "ttl_ms", "1000")
@@ -127,7 +123,7 @@ async def test_a_setting_that_was_tried_alone_is_not_taken_along_when_both_sides
 
 
 class Kept:
-    """A seat at the broken run that was kept: it tells all of it, or all but the verdict."""
+    """A fake session that replays the recorded broken run, with or without its verdict."""
 
     judged = True
 
@@ -139,14 +135,14 @@ class Kept:
         yield tuple(one for one in kept().news["broken"] if self.judged or not isinstance(one, Judged))
 
     async def close(self) -> None:
-        """Nothing is behind it."""
+        """Do nothing: there is no runner process."""
 
 
-def requests(monkeypatch: pytest.MonkeyPatch, seat: type[Kept] = Kept) -> list[RunRequest]:
-    """What is asked of the runs that begin from now on; each is told by a `seat`."""
+def requests(monkeypatch: pytest.MonkeyPatch, session: type[Kept] = Kept) -> list[RunRequest]:
+    """Replace run sessions with `session`, and return the list that collects their requests."""
     asked: list[RunRequest] = []
 
-    class Noting(seat):  # type: ignore[misc, valid-type]
+    class Noting(session):  # type: ignore[misc, valid-type]
         @classmethod
         async def open(cls, request: object) -> Kept:
             assert isinstance(request, RunRequest)
@@ -158,43 +154,43 @@ def requests(monkeypatch: pytest.MonkeyPatch, seat: type[Kept] = Kept) -> list[R
 
 
 @pytest.mark.parametrize("judged", [True, False])
-async def test_what_this_session_ran_is_told_from_what_lay_there(
+async def test_session_runs_are_distinguished_from_stored_runs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, judged: bool
 ) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Kept)
     monkeypatch.setattr(Kept, "judged", judged)
     old = stale_lock_run(tmp_path / f"20250101-000000.000-{SLUG}-canonical", [])
     seal(old, judge(load(SLUG), old, 1.0))
-    house = await opened(tmp_path)
-    assert house.incident_runs.view.earlier("canonical")
-    await house.incident_runs.run(SLUG, ("broken",))
-    assert [side for side in ("broken", "canonical") if house.incident_runs.view.earlier(side)] == ["canonical"]
-    assert house.incident_runs.newest == {(SLUG, "broken"): house.run("broken")}
-    assert (house.run("broken").outcome is not None) == judged
-    assert house.run("broken").lost == ("" if judged else ENDED)
+    harness = await opened(tmp_path)
+    assert harness.incident_runs.view.earlier("canonical")
+    await harness.incident_runs.run(SLUG, ("broken",))
+    assert [side for side in ("broken", "canonical") if harness.incident_runs.view.earlier(side)] == ["canonical"]
+    assert harness.incident_runs.newest == {(SLUG, "broken"): harness.run("broken")}
+    assert (harness.run("broken").outcome is not None) == judged
+    assert harness.run("broken").lost == ("" if judged else ENDED)
 
 
-async def test_a_side_that_is_run_after_the_other_has_its_seed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """So b and c can be compared like v, and after t only the setting is another one."""
+async def test_second_side_reuses_the_seed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """This keeps runs started with b and c comparable, also after a setting is changed."""
     asked = requests(monkeypatch)
-    house = await opened(tmp_path)
-    await house.incident_runs.run(SLUG, ("broken",))
-    first = house.run("broken").opened
+    harness = await opened(tmp_path)
+    await harness.incident_runs.run(SLUG, ("broken",))
+    first = harness.run("broken").opened
     assert first is not None
-    await house.incident_runs.run(SLUG, ("canonical",))
+    await harness.incident_runs.run(SLUG, ("canonical",))
     assert asked[-1].options.seed == first.seed
 
 
-async def test_what_runs_stays_with_its_incident_while_another_one_is_looked_at(
+async def test_run_stays_with_its_incident_when_another_is_selected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
-    house = await opened(tmp_path, scale=1.0)
-    runs = house.incident_runs
+    harness = await opened(tmp_path, scale=1.0)
+    runs = harness.incident_runs
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         tasks.create_task(runs.run(SLUG, ("broken",), waits=True))
-        await house.until(lambda view: view.going)
+        await harness.until(lambda view: view.going)
         await runs.look("lock-leak-crash")
         assert (runs.view.slug, runs.view.going, runs.view.runs) == ("lock-leak-crash", (), {})
         assert runs.view.running is not None
@@ -205,14 +201,14 @@ async def test_what_runs_stays_with_its_incident_while_another_one_is_looked_at(
             runs.ask("lock-leak-crash", "broken", "pause w1")
         runs.go("broken")
         Waiting.up.set()
-        await house.until(lambda view: view.running is None)
+        await harness.until(lambda view: view.running is None)
         assert runs.view.runs == {}
     runs.turn_to(SLUG)
-    assert house.run("broken").outcome is not None
+    assert harness.run("broken").outcome is not None
 
 
 class Waiting(Kept):
-    """A run that takes until `up` to be there, and then says nothing until it is told to go or left."""
+    """A fake session that opens once `up` is set, then stays silent until it is released or closed."""
 
     up = asyncio.Event()
 
@@ -239,126 +235,129 @@ class Waiting(Kept):
         self._over.set()
 
 
-async def test_a_run_that_waits_can_be_told_to_go_before_it_is_there(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_waiting_run_can_be_released_before_it_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
-    house = await opened(tmp_path, scale=1.0)
+    harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(house.incident_runs.run(SLUG, ("broken",), waits=True))
-        await house.until(lambda view: view.going)
-        house.incident_runs.go("broken")
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        await harness.until(lambda view: view.going)
+        harness.incident_runs.go("broken")
         Waiting.up.set()
-    assert house.run("broken").outcome is not None
+    assert harness.run("broken").outcome is not None
 
 
-async def test_a_run_that_is_ended_while_it_is_being_started_does_not_go_on(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())
-    house = await opened(tmp_path, scale=1.0)
+    harness = await opened(tmp_path, scale=1.0)
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
-        tasks.create_task(house.incident_runs.run(SLUG, ("broken",), waits=True))
-        await house.until(lambda view: view.going)
-        await house.incident_runs.end()
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        await harness.until(lambda view: view.going)
+        await harness.incident_runs.end()
         Waiting.up.set()
-    assert house.run("broken").lost == ENDED
-    assert house.incident_runs.view.going == ()
+    assert harness.run("broken").lost == ENDED
+    assert harness.incident_runs.view.going == ()
 
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-async def test_a_pair_runs_at_once_under_one_seed_and_stands_beside_each_other(tmp_path: Path) -> None:
-    house = await opened(tmp_path)
-    await house.incident_runs.run(SLUG, ("broken", "canonical"))
-    outcomes = [house.run(side).outcome for side in ("broken", "canonical")]
+async def test_pair_runs_in_parallel_with_one_seed(tmp_path: Path) -> None:
+    harness = await opened(tmp_path)
+    await harness.incident_runs.run(SLUG, ("broken", "canonical"))
+    outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
     assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
     assert len({outcome.seed for outcome in outcomes if outcome}) == 1
-    assert any(len(view.going) == 2 for view in house.views)
-    assert house.incident_runs.view.going == ()
-    assert next(line for line in house.incident_runs.view.listed if line.slug == SLUG).last == {
+    assert any(len(view.going) == 2 for view in harness.views)
+    assert harness.incident_runs.view.going == ()
+    assert next(line for line in harness.incident_runs.view.listed if line.slug == SLUG).last == {
         "broken": "FAIL",
         "canonical": "PASS",
     }
-    raw = house.incident_runs.raw("broken", 0)
+    raw = harness.incident_runs.raw("broken", 0)
     assert len(raw) == 2
     assert all('"kind":"charged"' in line for _, line in raw)
-    # Whoever opens the dashboard next finds them again.
+    # The next session finds the stored runs.
     again = await opened(tmp_path)
-    assert again.run("broken").outcome == house.run("broken").outcome
+    assert again.run("broken").outcome == harness.run("broken").outcome
     assert again.incident_runs.view.runs.keys() == {"broken", "canonical"}
 
 
-@pytest.mark.processes
 @pytest.mark.timeout(120)
-async def test_runs_with_tight_timers_follow_one_another(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "runner", ["fake", pytest.param("real", marks=[pytest.mark.processes, pytest.mark.exhaustive])]
+)
+async def test_timing_sensitive_variants_run_sequentially(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, runner: str
+) -> None:
+    if runner == "fake":
+        requests(monkeypatch)
     found = entry(SLUG)
     assert found.card is not None
     alone = replace(found.card, scenario=replace(found.card.scenario, alone=True))
     monkeypatch.setattr(runs_module, "entry", lambda slug: Entry(found.row, alone))
-    house = await opened(tmp_path)
-    await house.incident_runs.run(SLUG, ("broken", "canonical"))
-    assert {view.going for view in house.views} == {(), ("broken",), ("canonical",)}
-    assert any(view.going == ("broken",) and view.waiting == ("canonical",) for view in house.views)
-    assert [house.run(side).outcome.verdict for side in ("broken", "canonical")] == ["FAIL", "PASS"]  # type: ignore[union-attr]
+    harness = await opened(tmp_path)
+    await harness.incident_runs.run(SLUG, ("broken", "canonical"))
+    assert {view.going for view in harness.views} == {(), ("broken",), ("canonical",)}
+    assert any(view.going == ("broken",) and view.waiting == ("canonical",) for view in harness.views)
+    if runner == "real":
+        outcomes = [harness.run(side).outcome for side in ("broken", "canonical")]
+        assert [outcome.verdict for outcome in outcomes if outcome] == ["FAIL", "PASS"]
 
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-async def test_a_run_is_touched_and_ended(tmp_path: Path) -> None:
-    house = await opened(tmp_path)
+async def test_run_accepts_commands_and_can_be_stopped(tmp_path: Path) -> None:
+    harness = await opened(tmp_path)
     async with asyncio.TaskGroup() as tasks:
-        playing = tasks.create_task(house.incident_runs.run(SLUG, ("broken",)))
-        await house.until(lambda view: "broken" in view.runs and view.runs["broken"].went_ns)
+        playing = tasks.create_task(harness.incident_runs.run(SLUG, ("broken",)))
+        await harness.until(lambda view: "broken" in view.runs and view.runs["broken"].went_ns)
         with pytest.raises(UsageError, match="a run is in progress"):
-            await house.incident_runs.run(SLUG, ("canonical",))
-        house.incident_runs.ask(SLUG, "broken", "set fencing on")
-        await house.until(lambda view: view.runs["broken"].toggles["fencing"] == "on")
-        await house.incident_runs.end()
+            await harness.incident_runs.run(SLUG, ("canonical",))
+        harness.incident_runs.ask(SLUG, "broken", "set fencing on")
+        await harness.until(lambda view: view.runs["broken"].toggles["fencing"] == "on")
+        await harness.incident_runs.end()
         await playing
-    assert ("fencing set to on", False) in house.said
-    assert house.run("broken").outcome is None
-    assert house.run("broken").lost == "it was stopped early"
-    assert house.incident_runs.view.settings("broken")["fencing"] == "off"  # for the next run
+    assert ("fencing set to on", False) in harness.said
+    assert harness.run("broken").outcome is None
+    assert harness.run("broken").lost == "it was stopped early"
+    assert harness.incident_runs.view.settings("broken")["fencing"] == "off"  # for the next run
 
 
 @pytest.mark.processes
 @pytest.mark.timeout(120)
-async def test_a_run_that_cannot_begin_is_said(tmp_path: Path) -> None:
-    house = await opened(tmp_path, backends={"redis": ("redis://127.0.0.1:1/0", "redis://127.0.0.1:2/0")})
-    await house.incident_runs.run(SLUG, ("broken",))
-    assert house.run("broken").lost
-    assert any(bad and "--backend redis" in text for text, bad in house.said)
+async def test_startup_failure_is_reported(tmp_path: Path, refused_port: int) -> None:
+    urls = tuple(f"redis://127.0.0.1:{refused_port}/{database}" for database in (0, 1))
+    harness = await opened(tmp_path, backends={"redis": urls})
+    await harness.incident_runs.run(SLUG, ("broken",))
+    assert harness.run("broken").lost
+    assert any(bad and "--backend redis" in text for text, bad in harness.said)
 
 
-async def test_where_nothing_strikes_there_is_nothing_to_decide(tmp_path: Path) -> None:
-    house = await opened(tmp_path, scale=1.0)
+async def test_manual_run_needs_a_fault(tmp_path: Path) -> None:
+    harness = await opened(tmp_path, scale=1.0)
     with pytest.raises(UsageError, match="no fault to inject"):
-        await house.incident_runs.run("bloom-skips-urls", ("broken",), by_hand=True)
+        await harness.incident_runs.run("bloom-skips-urls", ("broken",), by_hand=True)
 
 
 @pytest.mark.parametrize(
     ("answers", "again"),
     [(("as it happened",), None), (("nothing",), None), (("pause w1 3s",), ("pause w1 3s",)), ((), None)],
 )
-async def test_both_sides_get_what_was_decided_by_hand(
+async def test_manual_answers_are_repeated_on_both_sides(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, answers: tuple[str, ...], again: tuple[str, ...] | None
 ) -> None:
     begun = requests(monkeypatch)
-    house = await opened(tmp_path, scale=1.0)
-    runs = house.incident_runs
+    harness = await opened(tmp_path, scale=1.0)
+    runs = harness.incident_runs
     runs.know(replace(runs.view, runs={"broken": RunView(answers=answers)}))
     await runs.run(SLUG, ("broken", "canonical"))
     assert [(request.options.answers, request.options.by_hand) for request in begun] == [(again, again is not None)] * 2
 
 
-async def test_whoever_runs_an_incident_again_that_ran_out_of_time_gets_more_of_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_rerun_after_a_timeout_uses_a_larger_scale(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     class RunsOut(Kept):
-        """Its time is over before its work is done."""
+        """A fake session whose run times out before its workload finishes."""
 
         async def news(self) -> AsyncIterator[tuple[News, ...]]:
             async for batch in super().news():
@@ -371,7 +370,7 @@ async def test_whoever_runs_an_incident_again_that_ran_out_of_time_gets_more_of_
 
     begun = requests(monkeypatch, RunsOut)
     monkeypatch.setattr(runs_module, "scale_here", lambda _: 1)
-    house = await opened(tmp_path, scale=None)
+    harness = await opened(tmp_path, scale=None)
     for _ in range(2):
-        await house.incident_runs.run(SLUG, ("broken",))
+        await harness.incident_runs.run(SLUG, ("broken",))
     assert [request.options.scale for request in begun] == [1.0, 2.0]

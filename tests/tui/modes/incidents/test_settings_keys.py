@@ -1,4 +1,4 @@
-"""Turning the settings of an incident: at once, for the next run, or not at all."""
+"""Changing an incident's settings, live or for the next run."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 
 
-def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> None:
+def test_live_setting_applies_immediately_and_others_to_the_next_run() -> None:
     assert Bench().press("t").incident_runs.asked == [("broken", "set fencing on")]
     over = Bench(incidents_at()).press("right", "t")
     assert over.incident_runs.asked == [("choose", "canonical", "fencing", "off")]
     assert over.ui.last.text == "fencing=off for the next fixed run"
     assert over.ui.last.short == "fencing=off"
-    assert over.press("c").ui.last.text == ""  # it is that run
+    assert over.press("c").ui.last.text == ""  # the displayed run
     judged = Bench()
     view = judged.store.get(IncidentView)
     judged.incident_keys.publish(
@@ -28,13 +28,13 @@ def test_a_toggle_is_turned_at_once_where_it_can_be_else_for_the_next_run() -> N
     assert (cold.ui.of(IncidentState).toggle, cold.ui.of(IncidentState).turn[0]) == (
         "fencing",
         "fencing → on",
-    )  # a run that begins leads to what can be turned in it
+    )  # starting a run selects a live setting
     cold.store.act(IncidentItemChosen("toggle", "ttl_ms"))
     assert (cold.ui.of(IncidentState).turn, cold.press("t").incident_runs.asked) == ((), [])
     assert cold.said == ["ttl_ms is not a live setting: change it after the run ends"]
 
 
-def test_a_toggle_is_turned_past_what_does_not_go_with_the_others() -> None:
+def test_cycling_skips_incompatible_values() -> None:
     card = incidents_at().card
     assert card is not None
     toggles = tuple(replace(toggle, values=("off", "maybe", "on"), canonical="maybe") for toggle in card.toggles)
@@ -44,7 +44,7 @@ def test_a_toggle_is_turned_past_what_does_not_go_with_the_others() -> None:
     assert over.ui.last.text == "fencing=on for the next broken run"
 
 
-def test_behind_a_value_that_was_tried_in_vain_comes_the_one_that_cures_and_then_the_others() -> None:
+def test_fixed_value_follows_a_tried_value() -> None:
     view = incidents_at()
     card, broken = view.card, view.runs["broken"]
     assert card is not None
@@ -62,7 +62,7 @@ def test_behind_a_value_that_was_tried_in_vain_comes_the_one_that_cures_and_then
     assert tried.press("t").incident_runs.asked == [("choose", "broken", "fencing", "on")]
 
 
-def test_whether_any_toggle_can_be_turned_is_known_to_the_footer() -> None:
+def test_footer_reflects_whether_a_setting_can_change() -> None:
     going, card = incidents_at(1.6), incidents_at().card
     assert card is not None
     cold = replace(card, toggles=tuple(replace(toggle, hot=False) for toggle in card.toggles))

@@ -1,4 +1,4 @@
-"""Which two runs are a pair, and what is known of the settings of the next one."""
+"""`IncidentView`: comparable pairs, and the settings and seed of the next run."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import IncidentView
 
 
-def test_a_run_that_was_spared_its_faults_is_not_compared_with_one_that_was_not() -> None:
+def test_run_with_skipped_faults_is_not_compared_with_a_faulted_run() -> None:
     over = incidents_at()
     spared = replace(over.runs["broken"], answers=("nothing",))
     assert over.pair is not None
     assert replace(over, runs={**over.runs, "broken": spared}).pair is None
 
 
-def test_a_setting_was_tried_when_the_run_that_had_it_is_over() -> None:
+def test_setting_counts_as_tried_once_its_run_ends() -> None:
     over = incidents_at()
     toggles = over.runs["broken"].toggles | {"fencing": "on"}
     chosen = replace(over, chosen={"broken": {"fencing": "on"}})
@@ -28,7 +28,7 @@ def test_a_setting_was_tried_when_the_run_that_had_it_is_over() -> None:
     assert not over.tried("broken")
 
 
-def test_a_run_that_only_a_setting_tells_from_the_last_one_has_its_seed() -> None:
+def test_rerun_with_a_changed_setting_keeps_the_seed() -> None:
     over = incidents_at(sides=("broken",))
     opened = over.runs["broken"].opened
     assert opened is not None
@@ -40,7 +40,7 @@ def test_a_run_that_only_a_setting_tells_from_the_last_one_has_its_seed() -> Non
     assert replace(turned, ours=frozenset()).seed_to_keep(("broken",)) == 0, "it was there before this session"
 
 
-def test_what_was_turned_of_the_cure_by_hand_stays_when_another_part_of_it_is_chosen() -> None:
+def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
     over = incidents_at()
     assert over.card is not None
     over = replace(over, card=replace(over.card, cure=("fencing=on", "lock=raft")))
@@ -56,7 +56,7 @@ def test_what_was_turned_of_the_cure_by_hand_stays_when_another_part_of_it_is_ch
     assert over.cure_begun("broken", "lock") == {}
 
 
-def test_the_next_run_has_that_part_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         IncidentView, "cure_begun", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
     )

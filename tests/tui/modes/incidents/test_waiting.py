@@ -1,4 +1,4 @@
-"""A run by hand that stands still and asks is told of wherever one looks meanwhile."""
+"""Notifications for a manual run that waits for input."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def heading(bench: Bench, width: int) -> str:
         ("run", ANOTHER),
     ],
 )
-def test_every_other_screen_says_so(screen: str, view: IncidentView, width: int) -> None:
+def test_other_screens_show_the_waiting_badge(screen: str, view: IncidentView, width: int) -> None:
     bench = Bench(screen=screen)
     assert "WAITING" not in heading(bench, width)
     bench.incident_keys.publish(view)
@@ -51,15 +51,15 @@ def test_every_other_screen_says_so(screen: str, view: IncidentView, width: int)
     assert "WAITING" not in heading(bench, width)
 
 
-def test_its_own_screen_asks_itself() -> None:
+def test_run_screen_shows_the_prompt_itself() -> None:
     bench = Bench()
     bench.incident_keys.publish(ASKING)
     assert "02 WAITING" not in heading(bench, 120)
     assert "FROZEN" in heading(bench, 120)
 
 
-def test_whoever_comes_from_the_lab_sees_what_it_asks() -> None:
-    """The title says that 5 shows it. Not whoever walks through the list: there the cursor is where it was left."""
+def test_entering_from_the_lab_shows_the_prompt() -> None:
+    """The title says that 5 opens the prompt. Within the catalog, the cursor stays where it was."""
     bench = Bench(screen="live", slug="lock-leak-crash")
     bench.incident_keys.publish(ANOTHER)
     assert (bench.press("5").ui.of(IncidentState).slug, bench.ui.screen) == (SLUG, "run")

@@ -1,4 +1,4 @@
-"""The stage over a kept pair of real runs: every step, at the sizes of a speaker's terminal."""
+"""The demo's panes at every step and common terminal sizes, using a recorded pair of runs."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def test_rows_fit_and_have_styles(pane: str, step: str) -> None:
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_the_question_is_whole_and_does_not_give_the_answer_away(size: tuple[int, int]) -> None:
+def test_question_is_complete_and_hides_the_answer(size: tuple[int, int]) -> None:
     view = MOMENTS["nothing yet"]
     assert view.card is not None
     asked = view.card.questions
@@ -89,7 +89,7 @@ def test_the_question_is_whole_and_does_not_give_the_answer_away(size: tuple[int
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_the_number_is_what_the_card_says_on_both_sides(size: tuple[int, int]) -> None:
+def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> None:
     before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
     demo = load(kept().slug).card.demo
     assert demo is not None
@@ -99,7 +99,7 @@ def test_the_number_is_what_the_card_says_on_both_sides(size: tuple[int, int]) -
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_without_words_of_its_own_the_number_is_that_of_the_records_and_then_of_the_verdict(
+def test_impact_without_a_demo_counter_uses_records_then_the_verdict(
     size: tuple[int, int],
 ) -> None:
     going, over = (_without_words(view) for view in (incidents_at(1.6, ("broken",)), MOMENTS["broken is judged"]))
@@ -112,7 +112,7 @@ def test_without_words_of_its_own_the_number_is_that_of_the_records_and_then_of_
 
 
 @pytest.mark.parametrize("size", SIZES[:2])
-def test_the_lesson_is_whole_with_what_was_turned(size: tuple[int, int]) -> None:
+def test_lesson_is_complete_and_lists_changed_settings(size: tuple[int, int]) -> None:
     view = MOMENTS["over"]
     assert view.card is not None
     assert view.differences is not None
@@ -129,7 +129,7 @@ def test_the_lesson_is_whole_with_what_was_turned(size: tuple[int, int]) -> None
     assert "→\n" not in shown
 
 
-def test_without_a_counter_the_rows_in_trouble_are_counted() -> None:
+def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.opened is not None
     bare = replace(run, opened=replace(run.opened, view=replace(run.view, counter=())), counters=())
@@ -139,12 +139,12 @@ def test_without_a_counter_the_rows_in_trouble_are_counted() -> None:
     assert harm_of(replace(bare, went_ns=0)) is None
 
 
-def test_every_test_for_harm_can_be_said() -> None:
+def test_every_bad_condition_has_a_description() -> None:
     told = {right_values(counter.bad) for card in cards() for counter in card.view.counter if counter.bad}
     assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
 
 
-def test_a_fault_that_strikes_twice_has_one_line_as_long_as_both() -> None:
+def test_repeated_fault_shares_one_lane() -> None:
     run = incidents_at().runs["broken"]
     long = FaultSeen(0, "slow", "w1 | w2 | payd", "time", 2_000.0, run.went_ns, run.went_ns + 2_000_000_000)
     short = replace(long, ms=100.0, ended_ns=run.went_ns + 100_000_000)
@@ -153,7 +153,7 @@ def test_a_fault_that_strikes_twice_has_one_line_as_long_as_both() -> None:
     assert both[0][1][0].count("▒") > 20
 
 
-def test_a_crowd_is_a_few_lanes_and_a_number() -> None:
+def test_excess_processes_are_counted() -> None:
     (drawn,) = lanes([storm()], [60], 20)
     text = ["".join(part for part, _ in line) for line in drawn]
     assert any(line.startswith("n50") for line in text), "the one that was killed"
@@ -162,7 +162,7 @@ def test_a_crowd_is_a_few_lanes_and_a_number() -> None:
 
 
 @pytest.mark.parametrize("slug", [card.scenario.slug for card in cards()])
-def test_no_card_has_more_to_say_than_a_small_terminal_shows(slug: str) -> None:
+def test_every_incident_fits_a_small_terminal(slug: str) -> None:
     view = IncidentView(card=card_of(entry(slug)))
     for step in ("question", "remedies", "lesson"):
         ui = ui_state(DemoState((slug,), step=step), screen="demo")
@@ -199,7 +199,7 @@ def test_timeline_ends_with_a_legend_of_its_symbols(step: str, size: tuple[int, 
     assert {"─", "‖", "▒", "•", "┃"} <= used <= explained
 
 
-def test_a_run_that_proves_nothing_is_called_that() -> None:
+def test_inconclusive_run_is_reported_as_inconclusive() -> None:
     view = MOMENTS["over"]
     run = view.runs["canonical"]
     assert run.outcome is not None
@@ -218,7 +218,7 @@ def test_a_run_that_proves_nothing_is_called_that() -> None:
         ("three texts", "nistopped ght"),
     ],
 )
-def test_an_incident_with_a_drawing_of_its_own_shows_that(scene: str, sign: str) -> None:
+def test_incident_diagram_replaces_the_timeline(scene: str, sign: str) -> None:
     view = DRAWN[scene]
     assert view.card is not None
     for width, height in SIZES[:2]:
@@ -238,7 +238,7 @@ def test_side_by_side_diagrams_are_not_clipped_at_80_columns(scene: str) -> None
     assert not [line for line in lines if re.search(r"[^\W\d]…", line)]
 
 
-def test_what_is_recorded_says_so_and_when() -> None:
+def test_recording_is_labelled_with_its_date() -> None:
     view = MOMENTS["over"]
     assert "recorded" not in text_at("canonical", view, "stage_steps")
     run = view.runs["broken"]
@@ -249,7 +249,7 @@ def test_what_is_recorded_says_so_and_when() -> None:
         assert text_at("broken", view, "stage_steps", (width, 1)).endswith("   recorded 1 Jan 09:12")
 
 
-def test_the_clock_warns_before_the_time_is_over_and_goes_on_after_it() -> None:
+def test_clock_warns_near_the_limit_and_counts_overtime() -> None:
     assert "0:30 left" in text_at("broken", MOMENTS["over"], "stage_title", left_s=30)
     assert "1:05 over" in text_at("broken", MOMENTS["over"], "stage_title", left_s=-65)
     styles = {
@@ -259,19 +259,19 @@ def test_the_clock_warns_before_the_time_is_over_and_goes_on_after_it() -> None:
     assert (styles[31]["0:31 left "], styles[30]["0:30 left "]) == ("dim", "warn")
 
 
-def test_whoever_speaks_is_told_what_the_next_key_brings() -> None:
+def test_status_row_previews_the_next_step() -> None:
     said = ["".join(text for text, _ in next_row(MOMENTS["over"], ui_at(step))) for step in DemoState.STEPS]
     assert len({*said}) == len(said)
     assert said[-1] == " this is the last incident: press q to quit"
 
 
-def test_every_number_has_its_digits() -> None:
+def test_large_numerals_render_all_digits() -> None:
     assert len({tuple(large(digit)) for digit in range(10)}) == 10
     assert {len(line) for line in large(1234567890)} == {len(large(1234567890)[0])}
     assert len(large(7)) == HEIGHT
 
 
-def test_the_list_has_a_line_for_each_incident_and_no_name() -> None:
+def test_agenda_lists_incidents_without_their_names() -> None:
     told = [card.demo.headline if card.demo is not None else card.seed.task for card in cards()]
     demo = DemoState(tuple(card.slug for card in cards()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
     for width, height in SIZES:
@@ -284,14 +284,14 @@ def test_the_list_has_a_line_for_each_incident_and_no_name() -> None:
 
 
 @pytest.mark.parametrize("card", [card for card in cards() if card.demo is not None], ids=lambda card: card.slug)
-def test_headline_and_number_have_room_in_a_small_terminal(card: Card) -> None:
+def test_headline_and_impact_fit_a_small_terminal(card: Card) -> None:
     assert card.demo is not None
     assert len(card.demo.counter.title) <= 80 // 2 - MARGIN - 1, "one of two beside each other in a small terminal"
     (row,) = listed(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
     assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
 
 
-def test_whoever_speaks_sees_whether_the_next_side_is_up() -> None:
+def test_status_row_shows_whether_the_next_run_is_ready() -> None:
     view = MOMENTS["over"]
     waiting = replace(view.runs["canonical"], phase="waiting", went_ns=0, outcome=None)
     for step, runs, more, said in (
@@ -319,7 +319,7 @@ def test_whoever_speaks_sees_whether_the_next_side_is_up() -> None:
         assert "".join(text for text, _ in row).endswith(said)
 
 
-def test_whoever_speaks_sees_whether_the_room_has_seen_the_whole_run() -> None:
+def test_status_row_shows_whether_the_current_run_has_finished() -> None:
     over, going = (
         MOMENTS["over"],
         replace(MOMENTS["both run"], going=("broken", "canonical"), expected_s={"broken": 9.0, "canonical": 9.0}),
@@ -328,7 +328,7 @@ def test_whoever_speaks_sees_whether_the_room_has_seen_the_whole_run() -> None:
         for view, said in (
             (over, "this run has finished"),
             (going, f"this run is in progress, about {going.left_s(step):.0f} s left"),
-            (replace(going, going=()), "this run is in progress"),  # a recorded one
+            (replace(going, going=()), "this run is in progress"),  # a recording
             (replace(going, runs={step: replace(going.runs[step], phase="ending")}), "checking this run's records"),
         ):
             row = "".join(text for text, _ in next_row(view, ui_at(step)))

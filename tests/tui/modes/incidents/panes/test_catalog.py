@@ -1,4 +1,4 @@
-"""The list of incidents says what is built, and what came of the last runs of it."""
+"""The incident catalog and details panes."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import re
 import pytest
 from msgspec.structs import replace
 
+from scenarios.catalog import entries, read_all
 from scenarios.watch.run_view import AskedFault
 from tests.tui.builders import ui_state
 from tests.tui.golden.kept_runs import incidents_at
@@ -14,9 +15,11 @@ from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import sentence
 from tui.modes.incidents.panes.run_status import run_state_text
+from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.view import IncidentView
 
 
-def test_the_list_says_what_is_built_and_what_came_of_it() -> None:
+def test_catalog_shows_availability_and_latest_verdicts() -> None:
     *others, last = OVER.listed
     view = replace(OVER, listed=(*others, replace(last, built=False)))
     text = "\n".join(text_of("incidents", view, UIS["list"]))
@@ -27,7 +30,7 @@ def test_the_list_says_what_is_built_and_what_came_of_it() -> None:
 
 
 @pytest.mark.parametrize("width", [60, 80, 120])
-def test_a_run_that_came_to_nothing_stands_beside_the_last_verdict(width: int) -> None:
+def test_error_is_shown_beside_the_previous_verdict(width: int) -> None:
     lines = text_of("incidents", VIEWS["hard list"], UIS["list"], width)
     (line,) = [line for line in lines if "stale-lock-holder" in line]
     assert re.search("VACUOUS, ERROR +PASS, ERROR", line)
@@ -37,7 +40,7 @@ def test_a_run_that_came_to_nothing_stands_beside_the_last_verdict(width: int) -
     )
 
 
-def test_a_card_that_cannot_be_used_says_why() -> None:
+def test_invalid_spec_shows_its_error() -> None:
     ui = ui_state(screen="incidents", slug=LISTED[0].slug)
     (line,) = [line for line in text_of("incidents", VIEWS["hard list"], ui) if LISTED[0].slug in line]
     assert line.endswith("invalid spec")
@@ -47,7 +50,7 @@ def test_a_card_that_cannot_be_used_says_why() -> None:
     assert LISTED[0].wrong in sentence(wrong, UIS["run"])[0]
 
 
-def test_the_one_that_runs_is_marked_wherever_the_cursor_is() -> None:
+def test_running_incident_is_marked_when_not_selected() -> None:
     running = replace(OVER, going=("broken",), waiting=("canonical",))
     elsewhere = ui_state(screen="incidents", slug="lock-leak-crash")
     other = replace(OVER, card=None, runs={}, elsewhere=running)
@@ -61,8 +64,14 @@ def test_the_one_that_runs_is_marked_wherever_the_cursor_is() -> None:
     assert ": running." in sentence(running, UIS["list"])[0]
 
 
-def test_a_run_says_how_long_it_will_take() -> None:
+def test_run_shows_its_expected_duration() -> None:
     going = incidents_at(1.6)
     assert run_state_text(going, "broken")[0] == "running 2 of at most 12 s"
     assert run_state_text(replace(going, expected_s={"broken": 3.4}), "broken")[0] == "running 2 of about 3 s"
     assert run_state_text(replace(going, expected_s={"broken": 1.0}), "broken")[0] == "running 2 of at most 12 s"
+
+
+def test_details_of_every_incident_wrap_without_truncation() -> None:
+    for found in entries(read_all()):
+        lines = text_of("incident_card", IncidentView(card=card_of(found)), UIS["list"], 56, 1_000)
+        assert not [line for line in lines if line.endswith("…")], found.row.slug

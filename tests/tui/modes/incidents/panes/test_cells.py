@@ -1,4 +1,4 @@
-"""Large cells: every row has one of the same size at the same place, and says in writing what its colour says."""
+"""The cell grid: layout, alignment and labels."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ UI = ui_state(screen="run", slug="gossip-storm")
 
 
 @pytest.mark.parametrize(("width", "room"), [(98, 20), (78, 8), (58, 9), (58, 6), (40, 9)])
-def test_all_cells_are_there_as_large_as_there_is_room(width: int, room: int) -> None:
+def test_cells_use_the_largest_size_that_fits(width: int, room: int) -> None:
     shown = lines(cells.rows(storm(), [storm()], UI, width, room))
     assert len(shown) <= room
     assert all(len(line.rstrip()) <= width for line in shown)
@@ -26,20 +26,20 @@ def test_all_cells_are_there_as_large_as_there_is_room(width: int, room: int) ->
     assert -(-len(NAMES) // plan.across) * plan.tall == len(shown) - 1
 
 
-def test_where_they_have_no_room_there_are_none() -> None:
+def test_no_layout_if_cells_do_not_fit() -> None:
     assert cells.layout(NAMES, 58, 4) is None
     assert cells.layout(NAMES, 3, 40) is None
     assert lines(broken.rows(view_of("gossip-storm", storm()), UI, 20, 6)), "a table stands there"
 
 
 @pytest.mark.parametrize(("width", "height"), [(98, 16), (78, 9), (58, 11)])
-def test_what_the_numbers_mean_stands_below_them(width: int, height: int) -> None:
+def test_note_is_shown_below_the_cells(width: int, height: int) -> None:
     shown = lines(broken.rows(view_of("gossip-storm", storm()), UI, width, height))
     assert storm().view.note
     assert any(storm().view.note in line for line in shown)
 
 
-def test_a_cell_says_what_its_colour_says() -> None:
+def test_cell_text_matches_its_colour() -> None:
     shown = cells.rows(storm(right=17), [storm()], UI, 98, 20)
     assert lines(shown)[0].split(":")[1].strip() == "17 of 50"
     assert style_of(shown, "17 of 50") == "title", "some that are right are no good news"
@@ -49,8 +49,8 @@ def test_a_cell_says_what_its_colour_says() -> None:
     assert style_of(shown, "n50 ✖") == "dead", "a process that is down has no map to speak of"
 
 
-def test_both_sides_have_their_rows_at_the_same_places() -> None:
-    """Also where one of them has not been heard of yet."""
+def test_cells_are_aligned_on_both_sides() -> None:
+    """This also holds if one side has no records for a row yet."""
     few, all_of_them = storm(), storm(50)
     few = type(few)(
         **{**{name: getattr(few, name) for name in few.__struct_fields__}, "rows": {"n30": few.rows["n30"]}}

@@ -1,4 +1,4 @@
-"""The incident screens without colour: what a colour says, a word or a sign beside it says as well."""
+"""The incident screens never rely on colour alone."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, rows_o
 from tui.modes.incidents.panes.run_status import differing_toggles
 from tui.modes.incidents.view import IncidentView
 
-# What a style of a meaning must have in words or signs beside it, in its own span or in the next one.
+# The words or glyphs that must accompany each meaningful style, in the same span or the next.
 SAID = {
     "bad": r"✖|FAIL|ERROR|!|×|[Ii]nvalid spec|without a verdict|lost|gone|No verdict",
     "good": r"✓|PASS|passed|none",
@@ -23,7 +23,7 @@ SAID = {
 
 
 def touched() -> dict[str, IncidentView]:
-    """The same run as it was, with another toggle, and with a fault that is somebody's."""
+    """Return the run unchanged, with a changed setting, and with a manual fault."""
     run = incidents_at(1.6).runs["broken"]
     hand = FaultSeen(-1, "cut", "w1 | w2 payd", "hand", None, run.went_ns + 500_000_000)
     card = replace(hand, step=0, on="time")
@@ -39,8 +39,7 @@ def touched() -> dict[str, IncidentView]:
 
 
 @pytest.mark.parametrize("name", PANES)
-def test_rows_that_read_alike_mean_the_same(name: str) -> None:
-    """Nothing is told by colour alone: two rows of one text have one meaning, whatever they are painted with."""
+def test_rows_with_equal_text_have_equal_meaning(name: str) -> None:
     meanings = {*SAID, "warn", "accent", "badge.bad"}
     for ui in UIS.values():
         painted: dict[str, tuple[str, ...]] = {}
@@ -52,20 +51,20 @@ def test_rows_that_read_alike_mean_the_same(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", PANES)
-def test_what_is_red_green_or_still_says_so(name: str) -> None:
+def test_meaningful_colours_have_a_word_or_glyph(name: str) -> None:
     for seen, view in {**VIEWS, **touched()}.items():
         rows = rows_of(name, view, UIS["run"])
         whole = " ".join("".join(text for text, _ in row) for row in rows)
         for row in rows:
             text = "".join(text for text, _ in row)
-            # A sentence may be folded, and the title of a curve speaks for its bars.
+            # Sentences may wrap, and a chart's title covers its bars.
             if name == "incident_narrator" or not re.search(r"\w", text):
                 text = whole
             for style in {style for part, style in row if style in SAID and part.strip()}:
                 assert re.search(SAID[style], text), (seen, style, text)
 
 
-def test_a_fault_by_hand_and_a_changed_toggle_have_a_sign() -> None:
+def test_manual_fault_and_changed_setting_have_markers() -> None:
     views = touched()
     assert any(line.startswith(" partition w1 (you)") for line in text_of("course", views["by hand"]))
     assert not any("(you)" in line for line in text_of("course", views["by the card"]))

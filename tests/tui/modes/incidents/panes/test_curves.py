@@ -1,4 +1,4 @@
-"""A value over the time of a run, beside the same of the other side; and gauges in the table above it."""
+"""Charts and gauges in a run panel."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ VIEW = View(
 
 
 def run(levels: dict[int, int], ends_s: int, *, reverse: bool = False, view: View = VIEW) -> RunView:
-    """Second -> tokens."""
+    """Build a run from a mapping of seconds to tokens."""
     opened = incidents_at().runs["broken"].opened
     assert opened is not None
     told = [
@@ -62,7 +62,7 @@ def playing(left: RunView, right: RunView) -> IncidentView:
 RISES, FLAT = run({1: 0, 6: 3_000, 11: 6_000, 12: 0}, 21), run({1: 0, 3: 200}, 11)
 
 
-def test_what_rises_and_falls_at_once_is_seen_and_both_sides_have_one_scale() -> None:
+def test_sawtooth_is_visible_and_both_sides_share_a_scale() -> None:
     lines = drawn("broken", RISES, FLAT)
     assert lines[3] == " tokens: peak 6000 ✖ in 20.0 s"
     assert lines[4:] == [
@@ -72,10 +72,10 @@ def test_what_rises_and_falls_at_once_is_seen_and_both_sides_have_one_scale() ->
         " " + " " * 10 + "█" * 12 + " " * 18,
     ]
     assert drawn("canonical", RISES, FLAT)[-1] == " " + " " * 4 + "▁" * 16
-    assert " tokens: peak 200 in 10.0 s" in drawn("canonical", RISES, FLAT)  # its own time, not that of the other side
+    assert " tokens: peak 200 in 10.0 s" in drawn("canonical", RISES, FLAT)  # its own duration, not the other side's
 
 
-def test_what_falls_below_zero_hangs_from_a_line_at_zero() -> None:
+def test_negative_values_hang_from_the_zero_line() -> None:
     shop = replace(VIEW, curve=(replace(VIEW.curve[0], title="stock:", full=20, depth=10, bad="< 0"),))
     sold = run({1: 20, 6: 10, 11: 0, 16: -10}, 21, view=shop)
     assert drawn("broken", sold, sold)[3:] == [
@@ -92,20 +92,20 @@ def test_what_falls_below_zero_hangs_from_a_line_at_zero() -> None:
     assert (styles["▔" * 30], styles["✖" + "█" * 9]) == ("dim", "bad")
 
 
-def test_a_gauge_stands_beside_its_number() -> None:
+def test_gauge_is_shown_beside_its_value() -> None:
     half = run({1: 0, 6: 3_000}, 21)
     assert drawn("broken", half, half)[2] == " mallory  3000 █████     "
     assert drawn("broken", half, half, ascii=True)[2] == " mallory  3000 #####     "
 
 
-def test_a_curve_does_not_depend_on_the_order_in_which_files_are_read() -> None:
+def test_curve_is_independent_of_file_read_order() -> None:
     levels = {1: 5, 2: 7, 9: 1}
     assert run(levels, 10).curves == run(levels, 10, reverse=True).curves
 
 
 @pytest.mark.parametrize("height", range(9))
 @pytest.mark.parametrize("width", [1, 2, 3, 41])
-def test_it_takes_what_room_there_is(width: int, height: int) -> None:
+def test_chart_adapts_to_the_available_space(width: int, height: int) -> None:
     for ascii in (False, True):
         lines = drawn("broken", RISES, FLAT, width, height, ascii=ascii)
         assert len(lines) <= height
@@ -113,7 +113,7 @@ def test_it_takes_what_room_there_is(width: int, height: int) -> None:
         assert not ascii or all(line.isascii() for line in lines)
 
 
-def test_records_are_counted_and_never_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_count_curve_is_cumulative(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("scenarios.watch.run_view.CURVE_MAX", 3)
     counted = Curve(title="arrived:", of="ledger/payd:served", show="count", full=10)
     opened = replace(RISES.opened, view=View(curve=(counted,)), rows=())  # type: ignore[arg-type]

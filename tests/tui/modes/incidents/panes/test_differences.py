@@ -1,4 +1,4 @@
-"""What differs is never said to come of settings where nothing differs, and the rows that decide have room first."""
+"""The comparison pane: attribution to settings, and priorities when space is short."""
 
 import pytest
 from msgspec.structs import replace
@@ -14,7 +14,7 @@ SETTINGS = {"fencing": ("off", "on")}
 
 
 @pytest.mark.parametrize(("broken", "said"), [("10", "fixed by"), ("0", "settings")])
-def test_settings_are_a_reason_only_where_something_differs(broken: str, said: str) -> None:
+def test_settings_are_credited_only_if_results_differ(broken: str, said: str) -> None:
     found = Differences(
         "orders", (), (), 10, {"violations": Change(Value(broken), Value("0"))}, SETTINGS, cure=("fencing",)
     )
@@ -25,14 +25,14 @@ def test_settings_are_a_reason_only_where_something_differs(broken: str, said: s
     ("cure", "said"),
     [(("fencing",), ["fixed by    fencing off → on", "also set    lock redis → raft"]), ((), ["settings"])],
 )
-def test_only_what_is_known_to_cure_alone_is_a_reason(cure: tuple[str, ...], said: list[str]) -> None:
+def test_only_the_minimal_fix_is_credited(cure: tuple[str, ...], said: list[str]) -> None:
     settings = {"fencing": ("off", "on"), "lock": ("redis", "raft")}
     found = Differences("orders", (), (), 10, {"violations": Change(Value("10"), Value("0"))}, settings, cure=cure)
     told = [line.strip() for line in lines_of(found, 80)[1:]]
     assert all(line.startswith(start) for line, start in zip(told, said, strict=True)), told
 
 
-def test_a_rule_has_the_cards_own_words() -> None:
+def test_rule_uses_its_display_name() -> None:
     rules = {"apart": Change(Value("9", -1), Value("0"))}
     found = Differences(
         "keys", (), (), 10, {"violations": rules["apart"]}, {}, rules=rules, rule_words={"apart": "keys that differ"}
@@ -40,13 +40,13 @@ def test_a_rule_has_the_cards_own_words() -> None:
     assert lines_of(found, 80) == ["  totals      keys that differ 9 ✖ → 0"]
 
 
-def test_large_numbers_are_written_as_everywhere() -> None:
+def test_large_numbers_use_the_common_format() -> None:
     found = Differences("slots", (), (), 10, {"mails": Change(Value("4035", -1), Value("2020"))}, {})
     assert lines_of(found, 80) == ["  totals      mails 4 035 ✖ → 2 020"]
 
 
 def _compared() -> IncidentView:
-    """Four slots that were each harmed another number of times, two settings and a lesson of two lines."""
+    """Build a comparison with four distinct rows, two settings and a two-line lesson."""
     changes = [Change(Value(str(n), -1), Value("1")) for n in range(2, 6)]
     found = Differences(
         "slots",
@@ -61,19 +61,19 @@ def _compared() -> IncidentView:
     return IncidentView(card=card, differences=found)
 
 
-def test_what_a_setting_does_is_said_only_where_there_is_room_for_all_of_it() -> None:
+def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
     view = _compared()
     fencing = Toggle("lock", ("redis", "raft"), "redis", "raft", hot=False, help="where the lock lives")
     assert view.card is not None
     view = replace(view, card=replace(view.card, toggles=(fencing,)))
     wanted = lines_wanted(view, 40)
     assert "lock redis → raft: where the lock lives" in whole(rows(view, UiState(), 40, wanted))
-    assert "where the lock lives" in whole(rows(view, UiState(), 40, wanted - 1))  # a blank line goes first
+    assert "where the lock lives" in whole(rows(view, UiState(), 40, wanted - 1))  # blank lines are dropped first
     assert "where the lock lives" not in whole(rows(view, UiState(), 40, wanted - 2))
 
 
 @pytest.mark.parametrize(("by_hand", "told"), [((), True), (("pause w1",), False)])
-def test_what_went_wrong_is_said_of_the_cards_own_faults_alone(by_hand: tuple[str, ...], told: bool) -> None:
+def test_root_cause_is_shown_only_for_the_original_faults(by_hand: tuple[str, ...], told: bool) -> None:
     view = incidents_at()
     assert view.card is not None
     runs = {
@@ -85,7 +85,7 @@ def test_what_went_wrong_is_said_of_the_cards_own_faults_alone(by_hand: tuple[st
     assert (view.card.mistake in said) == told
 
 
-def test_what_decides_is_shown_before_room_is_given_to_blank_lines() -> None:
+def test_decisive_rows_take_priority_over_blank_lines() -> None:
     view, width = _compared(), 100
     whole = lines_wanted(view, width)
     told = lines(rows(view, UiState(), width, whole))
@@ -95,7 +95,7 @@ def test_what_decides_is_shown_before_room_is_given_to_blank_lines() -> None:
     assert [line for line in told if line.strip()] == [line for line in tight if line.strip()]
 
 
-def test_on_a_wide_terminal_sentences_stay_readable_where_there_are_rows_for_that() -> None:
+def test_prose_wraps_at_a_readable_width_on_wide_terminals() -> None:
     view = _compared()
     least = lines_wanted(view, 198)
     assert max(map(len, lines(rows(view, UiState(), 198, least)))) > 120
@@ -111,7 +111,7 @@ def test_on_a_wide_terminal_sentences_stay_readable_where_there_are_rows_for_tha
         (("checkout-of-europe", "checkout-of-america"), "checkout-of-europe and 1 more"),
     ],
 )
-def test_few_rows_that_are_alike_are_all_named(names: tuple[str, ...], told: str) -> None:
+def test_small_group_of_equal_rows_lists_all_names(names: tuple[str, ...], told: str) -> None:
     change = Change(Value("-15", -1), Value("0", 0))
     found = Differences("shop", ("stock",), (Row(names, (change,)),), len(names), {}, {})
     assert lines_of(found, 80)[1].strip().startswith(f"{told}  -15 ✖ → 0")

@@ -1,4 +1,4 @@
-"""What the faults of a run are in a few words, above what differs between the two sides."""
+"""Short descriptions of a run's faults."""
 
 from __future__ import annotations
 
@@ -42,12 +42,12 @@ def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> Fault
         ([fault("drop_response", "batch > payd", hits=10)], ["dropped 10 responses from payd to batch"]),
     ],
 )
-def test_alike_faults_are_said_once_with_whom_they_struck(faults: list[FaultSeen], said: list[str]) -> None:
+def test_similar_faults_are_described_once_with_their_targets(faults: list[FaultSeen], said: list[str]) -> None:
     assert faults_in_words(replace(RUN, faults=tuple(faults))) == said
 
 
-def test_of_faults_that_come_together_the_first_of_the_card_is_told_first() -> None:
-    """The one node without which the others wait, before those that are back at once."""
+def test_simultaneous_faults_follow_spec_order() -> None:
+    """The node that the others wait for precedes the nodes that restart immediately."""
     seed = fault("term", "db1", 25_000.0)
     others = [
         replace(fault("term", f"db{number}", 1_000.0), step=number - 1, landed_ns=RUN.went_ns - number)
@@ -58,7 +58,7 @@ def test_of_faults_that_come_together_the_first_of_the_card_is_told_first() -> N
     assert faults_in_words(replace(RUN, faults=(*others, seed, later))) == said
 
 
-def test_a_worse_moment_within_a_bad_time_of_the_same_links_is_not_told_again() -> None:
+def test_link_fault_within_a_longer_one_is_omitted() -> None:
     def ended(ms: int, until_ms: int) -> FaultSeen:
         return replace(fault("slow", "kv1 | kv2 | kv3", float(ms)), ended_ns=RUN.went_ns + until_ms * 1_000_000)
 
@@ -84,22 +84,22 @@ def test_a_worse_moment_within_a_bad_time_of_the_same_links_is_not_told_again() 
         (fault("term", "db.r3"), "rack 3 is down"),
     ],
 )
-def test_what_lasts_is_said_as_it_stands(struck: FaultSeen, said: str) -> None:
+def test_active_fault_is_described_in_the_present_tense(struck: FaultSeen, said: str) -> None:
     assert standing_now(RUN, struck) == said
 
 
-def test_both_sides_of_slow_links_have_room_in_a_lane() -> None:
+def test_both_ends_of_slow_links_fit_a_lane_label() -> None:
     assert fault_as_order(RUN, fault("slow", "db1 db2 db3 | db4 db5 db6")) == "latency db1–3 | db4–6"
     assert fault_as_order(RUN, fault("slow", "kv1 | kv2 | kv3")) == "latency all links"
 
 
-def test_what_has_no_room_is_counted() -> None:
+def test_descriptions_that_do_not_fit_are_counted() -> None:
     said = ["paused w1 for 2 s", "killed w2", "cut w3 off"]
     assert texts_that_fit(said, 80) == "paused w1 for 2 s; killed w2; cut w3 off"
     assert texts_that_fit(said, 35) == "paused w1 for 2 s; and 2 more"
 
 
-def test_a_judged_pair_says_what_was_done_to_both() -> None:
+def test_finished_pair_lists_its_common_faults() -> None:
     def row(view: object) -> str:
         return lines(pulse.rows(view, UiState(screen="run"), 80, 1))[0]  # type: ignore[arg-type]
 

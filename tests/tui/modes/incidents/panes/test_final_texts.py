@@ -1,4 +1,4 @@
-"""What editors ended with, broken and canonical: each text once, all from the same words on, and what is wrong in them inverted."""
+"""Excerpts of the editors' final texts in the comparison pane."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def told(broken: dict[str, str], canonical: str = RIGHT, width: int = 80) -> lis
     )
 
 
-def test_what_was_typed_comes_first_then_each_text_once_from_where_they_part() -> None:
+def test_typed_text_precedes_each_distinct_final_text() -> None:
     torn, other = f"{BEFORE}GOOlate D NIGHT the train left ", f"{BEFORE}GOOD NIGHT late the train left "
     assert told({"alice": torn, "bob": other, "docs": other}) == [
         "  typed       alice         GOOD NIGHT",
@@ -33,14 +33,14 @@ def test_what_was_typed_comes_first_then_each_text_once_from_where_they_part() -
     ]
 
 
-def test_the_canonical_text_begins_at_the_same_words_also_where_these_stand_elsewhere() -> None:
-    """On the broken side something before them was lost."""
+def test_fixed_excerpt_starts_at_the_same_words_despite_an_offset() -> None:
+    """The broken run lost text before the excerpt."""
     short = BEFORE.replace("word3 ", "")
     found = told({"alice": f"{short}GOOlate D NIGHT", "bob": f"{short}GOOD NIGHT late"})
     assert [line.partition("…")[2].split()[:2] for line in found[2:]] == [["word38", "word39"]] * 3
 
 
-def test_what_the_canonical_side_does_not_have_is_inverted() -> None:
+def test_text_missing_from_the_fixed_run_is_inverted() -> None:
     found = rows_of(
         Texts({}, {"alice": "GOOD NIxGHT the train", "bob": "GOOD NIGHT the train"}, {"alice": "GOOD NIGHT the train"}),
         80,
@@ -50,7 +50,7 @@ def test_what_the_canonical_side_does_not_have_is_inverted() -> None:
 
 
 @pytest.mark.parametrize("width", [40, 80, 120])
-def test_each_text_has_one_line_with_a_sign_where_it_goes_on(width: int) -> None:
+def test_each_text_has_one_line_with_an_ellipsis(width: int) -> None:
     found = told({"alice": RIGHT * 9, "bob": f"x{RIGHT * 9}"}, width=width)
     assert all(len(line) < width for line in found)
     assert [line.endswith("…") for line in found[2:4]] == [True, True]

@@ -1,4 +1,4 @@
-"""While a run by hand stands still, two rows say who stands where, and which key answers what: whole at every width."""
+"""The two-row prompt of a frozen manual run."""
 
 from __future__ import annotations
 
@@ -32,10 +32,11 @@ def told(view: IncidentView, width: int) -> list[str]:
     return ["".join(text for text, _ in row).strip() for row in rows(view, UiState(screen="run"), width, 2)]
 
 
-def test_the_question_names_whom_it_is_about_and_every_answer() -> None:
+def test_prompt_names_the_target_and_every_answer() -> None:
     assert told(asking(PAUSE), 120) == [
         f"{card_of(entry('stale-lock-holder')).window}. The run and its clocks are frozen. Inject a fault into w1?",
-        "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, : for a command, or space to skip.",
+        "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, "
+        ": for a command, or space to skip.",
     ]
 
 
@@ -44,18 +45,19 @@ def test_the_question_names_whom_it_is_about_and_every_answer() -> None:
     [
         (
             120,
-            "The original fault hit w2 here: behind the votes; the next four wait there for a fifth. Inject a fault into w2?",
+            "The original fault hit w2 here: behind the votes; the next four wait there for a fifth. "
+            "Inject a fault into w2?",
         ),
         (80, "The original fault hit w2 here: behind the votes. Inject a fault into w2?"),
         (60, "Original fault: behind the votes. Inject it?"),
     ],
 )
-def test_outside_of_the_window_the_card_says_what_this_moment_is(width: int, said: str) -> None:
+def test_prompt_outside_the_window_uses_the_fault_reason(width: int, said: str) -> None:
     struck = AskedFault("kill", "w2", 1_000.0, "behind the votes: the next four wait there for a fifth")
     assert told(asking(struck), width)[0] == said
 
 
-def test_a_window_that_has_no_room_gives_way_to_what_the_card_says_of_its_fault() -> None:
+def test_long_window_description_falls_back_to_the_fault_reason() -> None:
     view = asking(AskedFault("kill", "w1", 1_000.0, "the failure is known; if there is a log, it is in it"))
     assert view.card is not None
     longer = replace(
@@ -69,20 +71,20 @@ def test_a_window_that_has_no_room_gives_way_to_what_the_card_says_of_its_fault(
 
 
 @pytest.mark.parametrize(("width", "ends"), [(120, "Inject a fault into w1?"), (80, "Inject a fault?")])
-def test_a_setting_that_comes_too_late_for_some_is_told_at_once(width: int, ends: str) -> None:
+def test_late_fix_is_reported_immediately(width: int, ends: str) -> None:
     view, set_late = with_late_setting(asking(PAUSE))
     assert "fencing" not in told(view, width)[0]
     assert told(set_late, width)[0] == f"fencing=on is set, but holds taken before never expire. {ends}"
 
 
-def test_a_role_is_named_in_words() -> None:
+def test_role_target_is_described_in_words() -> None:
     assert "Inject a fault into rack 3?" in told(asking(AskedFault("term", "db.r3", 1_000.0, "the third rack")), 120)[0]
     killed = AskedFault("kill", "kv.leader", 8_000.0, "another leader takes over")
     assert told(asking(killed), 80)[0] == "Original fault: another leader takes over. Inject it?"
     assert told(asking(killed), 120)[0].endswith("Inject a fault into the leader of kv?")
 
 
-def test_on_a_small_terminal_what_a_fault_on_links_does_is_said_in_fewer_words() -> None:
+def test_link_fault_is_abbreviated_on_a_small_terminal() -> None:
     cut = AskedFault("cut", "america | europe", 6_500.0, "neither shop hears what the other one sells")
     assert told(asking(cut), 80)[0] == "Original fault: neither shop hears what the other one sells. Inject it?"
 
@@ -96,7 +98,7 @@ def test_on_a_small_terminal_what_a_fault_on_links_does_is_said_in_fewer_words()
         (AskedFault("kill", "db1", 500.0), AskedFault("loss", "a | b")),
     ],
 )
-def test_nothing_of_it_is_cut_off(width: int, asks: tuple[AskedFault, ...]) -> None:
+def test_prompt_is_never_truncated(width: int, asks: tuple[AskedFault, ...]) -> None:
     question, answers = told(asking(*asks), width)
     assert question.endswith("?")
     assert answers.startswith("enter: ")
@@ -104,7 +106,7 @@ def test_nothing_of_it_is_cut_off(width: int, asks: tuple[AskedFault, ...]) -> N
     assert "…" not in question + answers
 
 
-def test_several_deeds_are_told_apart() -> None:
+def test_different_offered_faults_are_listed_separately() -> None:
     run = incidents_at(sides=("broken",)).runs["broken"]
     killed = [FaultSeen(i, "kill", name, "time", 1_000.0, run.opens[0]) for i, name in enumerate(("w1", "w2"))]
     assert done(replace(run, answers=("as it happened",), faults=tuple(killed))) == (
@@ -112,13 +114,13 @@ def test_several_deeds_are_told_apart() -> None:
     )
 
 
-def test_all_that_would_be_struck_are_counted() -> None:
-    """A power failure: the same deed, for five."""
+def test_additional_targets_are_counted() -> None:
+    """A power failure applies the same fault to five processes."""
     asks = [AskedFault("term", "db1", 25_000.0), *(AskedFault("term", f"db{i}", 1_000.0) for i in range(2, 6))]
     assert told(asking(*asks), 80)[1].startswith("enter: terminate db1, restart after 25 s (and 4 more)")
 
 
-def test_afterwards_it_says_what_one_did() -> None:
+def test_summary_lists_the_injected_faults() -> None:
     view = incidents_at(sides=("broken",))
     broken = view.runs["broken"]
     assert broken.outcome is not None
@@ -146,13 +148,13 @@ def test_afterwards_it_says_what_one_did() -> None:
         ),
     ],
 )
-def test_of_links_it_is_said_which_ones(asks: tuple[AskedFault, ...], said: str) -> None:
+def test_link_fault_names_its_links(asks: tuple[AskedFault, ...], said: str) -> None:
     assert told(asking(*asks), 80)[1] == said
 
 
 @pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_what_a_moment_is_has_room_at_80_columns(card: Card) -> None:
-    """The card's first words for it; a colon or a semicolon parts them from the rest."""
+def test_fault_reason_fits_80_columns(card: Card) -> None:
+    """The prompt uses the reason's first clause, up to a colon or semicolon."""
     for fault in card.fault:
         said = told(
             asking(AskedFault(fault.do, "x" if fault.target == "w1" else fault.target, 1_000.0, fault.why)), 80
@@ -160,6 +162,6 @@ def test_what_a_moment_is_has_room_at_80_columns(card: Card) -> None:
         assert re.split("[:;] ", fault.why)[0] in said
 
 
-def test_where_one_answer_holds_for_fifty_restarts_the_question_says_so() -> None:
+def test_prompt_mentions_that_one_answer_covers_fifty_restarts() -> None:
     first = next(card for card in cards() if card.slug == "gossip-storm").fault[0]
     assert "rolling restart of all 50 nodes" in told(asking(AskedFault(first.do, "n1", 20.0, first.why)), 80)[0]

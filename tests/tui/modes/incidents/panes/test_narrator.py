@@ -1,4 +1,4 @@
-"""What the narrator says of a pair of runs, and that every fault of a card is one that somebody can do by hand."""
+"""The narrator of the incident screens."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ from tui.modes.incidents.runs import card_of
         ("not built", "stale-lock-holder is not implemented yet"),
     ],
 )
-def test_the_commentary_says_what_matters(name: str, said: str) -> None:
+def test_narration_matches_the_run_state(name: str, said: str) -> None:
     assert said in sentence(VIEWS[name], UIS["run"])[0]
 
 
-def test_a_fault_is_told_while_it_lasts_unless_it_is_over_before_it_is_read() -> None:
+def test_active_fault_is_narrated_unless_very_short() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     late = replace(run.faults[0], ms=700.0)
@@ -47,11 +47,14 @@ def test_a_fault_is_told_while_it_lasts_unless_it_is_over_before_it_is_read() ->
     assert "is down" not in sentence(replace(view, runs={"broken": replace(run, faults=restarted)}), UIS["run"])[0]
 
 
-def test_why_a_fault_is_there_is_told_as_far_as_there_is_room_for_whole_clauses() -> None:
+def test_fault_reason_is_shortened_by_whole_clauses() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     assert run.opened is not None
-    long = "behind the votes and before the decision: when it has been passed for 25 transfers, the next four wait there for a fifth"
+    long = (
+        "behind the votes and before the decision: when it has been passed for 25 transfers, "
+        "the next four wait there for a fifth"
+    )
     opened = replace(run.opened, plan=(replace(run.opened.plan[0], why=long), *run.opened.plan[1:]))
     told = " ".join(
         " ".join(lines(rows(replace(view, runs={"broken": replace(run, opened=opened)}), UIS["run"], 80, 2))).split()
@@ -59,8 +62,8 @@ def test_why_a_fault_is_there_is_told_as_far_as_there_is_room_for_whole_clauses(
     assert told.endswith("behind the votes and before the decision.")
 
 
-def test_of_faults_that_come_together_the_first_of_the_card_is_told() -> None:
-    """Links that are slow, and lose a little: the delay is what matters."""
+def test_first_of_simultaneous_faults_is_narrated() -> None:
+    """On slow links with slight loss, the latency is the main fault."""
     view = incidents_at(1.6)
     run = view.runs["broken"]
     slow, loss = (
@@ -77,13 +80,13 @@ def test_of_faults_that_come_together_the_first_of_the_card_is_told() -> None:
     )
 
 
-def test_a_run_by_hand_says_that_it_will_ask() -> None:
+def test_manual_run_announces_its_prompt() -> None:
     view = replace(incidents_at(0.05, ("broken",)), by_hand=("broken",))
     view = replace(view, runs={"broken": replace(view.runs["broken"], opens=(), faults=())})
     assert "will freeze at the point of the original fault" in sentence(view, UIS["run"])[0]
 
 
-def test_what_a_hand_did_several_times_is_told_once() -> None:
+def test_repeated_manual_action_is_reported_once() -> None:
     view = incidents_at(sides=("broken",))
     outcome = view.runs["broken"].outcome
     assert outcome is not None
@@ -94,7 +97,7 @@ def test_what_a_hand_did_several_times_is_told_once() -> None:
     )
 
 
-def test_where_nothing_is_done_to_anybody_no_fault_is_left_to_a_hand() -> None:
+def test_manual_run_is_not_offered_without_faults() -> None:
     view = VIEWS["not run"]
     assert view.card is not None
     assert "inject the faults manually" in sentence(view, UIS["run"])[0]
@@ -106,12 +109,12 @@ def test_where_nothing_is_done_to_anybody_no_fault_is_left_to_a_hand() -> None:
 @pytest.mark.parametrize(
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
-def test_whatever_a_card_does_somebody_can_do_by_hand(found: Entry) -> None:
+def test_every_spec_fault_can_be_injected_manually(found: Entry) -> None:
     assert set(card_of(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
 
 
-def test_while_nothing_is_done_to_a_broken_run_one_is_told_what_to_watch() -> None:
-    """Not in a run with other toggles, which may come to something else, nor in the cure."""
+def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
+    """The hint is omitted in the fixed run and with changed settings, where the symptoms may differ."""
     calm = incidents_at(0.05)
     calm = replace(calm, runs={side: replace(run, opens=(), faults=()) for side, run in calm.runs.items()})
     assert calm.card is not None
@@ -125,14 +128,14 @@ def test_while_nothing_is_done_to_a_broken_run_one_is_told_what_to_watch() -> No
     assert "Watch" not in sentence(other, UIS["run"])[0]
 
 
-def test_nobody_says_that_it_has_not_run_before_that_is_known() -> None:
+def test_no_runs_hint_waits_until_stored_runs_are_read() -> None:
     view = VIEWS["not run"]
     assert sentence(replace(view, read=False), UIS["run"])[0] == "Looking for earlier runs."
     assert sentence(replace(view, waiting=("broken", "canonical")), UIS["run"])[0] == "The run is starting."
 
 
-def test_before_the_first_run_one_is_told_how_long_both_will_take() -> None:
-    """At once, or one after the other where timers are tight."""
+def test_first_run_hint_shows_the_expected_duration() -> None:
+    """The estimate accounts for parallel or sequential runs."""
     view = replace(VIEWS["not run"], expected_s={"broken": 3.0, "canonical": 9.5})
     assert view.card is not None
     assert "both variants (about 11 s)," in sentence(view, UIS["run"])[0]
@@ -140,7 +143,7 @@ def test_before_the_first_run_one_is_told_how_long_both_will_take() -> None:
     assert "both variants (about 16 s)," in sentence(alone, UIS["run"])[0]
 
 
-def test_what_has_no_room_is_left_out_by_whole_statements() -> None:
+def test_long_narration_drops_whole_statements() -> None:
     calm = incidents_at(0.05)
     assert calm.card is not None
     card = replace(
@@ -151,11 +154,11 @@ def test_what_has_no_room_is_left_out_by_whole_statements() -> None:
     assert said == "Watch: two who say that they lead; with a quorum one, and one that led."
 
 
-def test_a_run_that_is_judged_does_not_go_on_although_its_processes_still_leave() -> None:
+def test_run_with_a_verdict_is_not_narrated_as_running() -> None:
     assert "the fixed run passed" in sentence(replace(incidents_at(), going=("broken", "canonical")), UIS["run"])[0]
 
 
-def test_a_canonical_run_that_came_to_nothing_says_so_beside_a_broken_one_that_failed() -> None:
+def test_inconclusive_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
     over = incidents_at()
     run = over.runs["canonical"]
     assert run.outcome is not None
@@ -164,7 +167,7 @@ def test_a_canonical_run_that_came_to_nothing_says_so_beside_a_broken_one_that_f
     assert said == "fixed: the run is inconclusive. Conditions not met: w1 was paused. Press v to retry."
 
 
-def test_a_cure_that_failed_is_not_passed_over_beside_a_broken_run_that_failed() -> None:
+def test_failed_fixed_run_is_reported_beside_a_failed_broken_run() -> None:
     over = incidents_at()
     run = over.runs["canonical"]
     assert run.outcome is not None
@@ -174,7 +177,7 @@ def test_a_cure_that_failed_is_not_passed_over_beside_a_broken_run_that_failed()
     assert " ".join(lines(rows(view, UIS["run"], 80, 2))).split()[-4:] == ["v", "to", "rerun", "both."]
 
 
-def test_a_run_that_was_ended_is_not_passed_over_for_an_earlier_one_of_the_other_side() -> None:
+def test_stopped_run_takes_priority_over_an_earlier_run() -> None:
     over = incidents_at()
     ended = replace(over.runs["broken"], outcome=None, lost="it was stopped early")
     view = replace(over, runs={**over.runs, "broken": ended})
@@ -182,7 +185,7 @@ def test_a_run_that_was_ended_is_not_passed_over_for_an_earlier_one_of_the_other
     assert sentence(view, with_fields(UIS["run"], side="canonical"))[0].startswith("fixed: PASS")
 
 
-def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
+def test_manual_run_names_changed_settings_first() -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -191,7 +194,7 @@ def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
     for begun_with, faults in (
         (now, run.faults),
         (run.outcome.toggles, (turned, *run.faults)),
-    ):  # before the run, and while it stood still
+    ):  # set before the run, and while it was frozen
         outcome = replace(run.outcome, by_hand=("pause w1",), toggles=begun_with)
         answered = replace(run, outcome=outcome, answers=("as it happened",), faults=faults, toggles=now)
         said = sentence(replace(view, runs={"broken": answered}), UIS["run"])[0]
@@ -204,7 +207,7 @@ def test_by_hand_with_another_setting_that_one_is_named_first() -> None:
         )
 
 
-def test_a_setting_turned_by_hand_is_not_said_to_be_repeated() -> None:
+def test_manual_setting_change_is_not_offered_for_repeat() -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -221,13 +224,13 @@ def test_a_setting_turned_by_hand_is_not_said_to_be_repeated() -> None:
         assert said == f"FAIL with 10 violations after manual actions: set fencing=on and type alice. {again}"
 
 
-def test_without_faults_nobody_speaks_of_them() -> None:
+def test_pair_without_faults_does_not_mention_faults() -> None:
     over = incidents_at()
     calm = replace(over, runs={side: replace(run, faults=()) for side, run in over.runs.items()})
     assert sentence(calm, UIS["run"])[0].startswith("With the same workload, the broken run had 10 violations")
 
 
-def test_whoever_lets_nothing_happen_is_told_what_that_shows() -> None:
+def test_skipped_fault_result_is_explained() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -236,7 +239,7 @@ def test_whoever_lets_nothing_happen_is_told_what_that_shows() -> None:
     assert sentence(calm, UIS["run"])[0].startswith("You skipped the fault, and the system looked healthy")
 
 
-def test_who_lets_nothing_happen_to_what_fails_by_itself_is_told_so() -> None:
+def test_violations_despite_a_skipped_fault_are_reported() -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -246,7 +249,7 @@ def test_who_lets_nothing_happen_to_what_fails_by_itself_is_told_so() -> None:
     assert "A verdict requires the fault" in said, "else VACUOUS beside ten violations reads as a contradiction"
 
 
-def test_a_run_that_came_to_nothing_says_why_also_on_a_small_terminal() -> None:
+def test_inconclusive_reason_fits_a_small_terminal() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -259,7 +262,7 @@ def test_a_run_that_came_to_nothing_says_why_also_on_a_small_terminal() -> None:
     assert "busy" not in sentence(replace(view, runs={"broken": filled}), UIS["run"])[0]
 
 
-def test_a_busy_machine_is_not_blamed_for_what_somebody_killed_and_left_dead() -> None:
+def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -274,7 +277,7 @@ def test_a_busy_machine_is_not_blamed_for_what_somebody_killed_and_left_dead() -
     assert said.endswith(". Result: the workload never finished, so the run is inconclusive. Press m to retry.")
 
 
-def test_whoever_killed_a_process_for_good_is_told_how_it_comes_back() -> None:
+def test_manual_kill_shows_the_restart_key() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     killed = FaultSeen(-1, "kill", "w1", "hand", None, run.now_ns - 1_000_000_000)
@@ -285,7 +288,7 @@ def test_whoever_killed_a_process_for_good_is_told_how_it_comes_back() -> None:
     assert "Press r" not in sentence(replace(view, runs={"broken": replace(run, faults=(back,))}), UIS["run"])[0]
 
 
-def test_what_both_sides_came_to_alike_is_said_once() -> None:
+def test_equal_results_are_reported_once() -> None:
     view = incidents_at()
     runs = {}
     for side, run in view.runs.items():
@@ -297,7 +300,7 @@ def test_what_both_sides_came_to_alike_is_said_once() -> None:
     )
 
 
-def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
+def test_changed_setting_shows_the_run_key() -> None:
     turned = replace(incidents_at(), chosen={"broken": {"fencing": "on"}})
     said = "The next broken run uses fencing=on, with no other change: press b to run it, or v for both."
     does = f"fencing: {turned.toggles[0].help}."
@@ -313,7 +316,7 @@ def test_whoever_has_turned_a_setting_is_told_which_key_tries_it() -> None:
     )
 
 
-def test_the_keys_that_try_many_turned_settings_are_not_cut_off_at_80_columns() -> None:
+def test_run_keys_fit_80_columns_with_many_changed_settings() -> None:
     turned = {"fencing": "on", "lock": "raft", "ttl_ms": "3000", "check_before_write": "on"}
     view = replace(incidents_at(), chosen={"broken": turned})
     shown = " ".join(" ".join(lines(rows(view, UIS["run"], 80, 2))).split())
@@ -321,7 +324,7 @@ def test_the_keys_that_try_many_turned_settings_are_not_cut_off_at_80_columns() 
     assert shown.endswith("press b to run it, or v for both.")
 
 
-def test_whoever_did_something_harmless_is_told_that() -> None:
+def test_harmless_manual_fault_is_reported() -> None:
     view = VIEWS["vacuous"]
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -345,7 +348,7 @@ def test_whoever_did_something_harmless_is_told_that() -> None:
         ("FAIL", 1, "the run had 1 violation instead of 10: duplicate charge."),
     ],
 )
-def test_whoever_turns_one_setting_is_told_what_it_alone_does(verdict: str, violations: int, came_to: str) -> None:
+def test_single_changed_setting_shows_its_effect(verdict: str, violations: int, came_to: str) -> None:
     view = incidents_at(sides=("broken",))
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -371,7 +374,7 @@ def test_whoever_turns_one_setting_is_told_what_it_alone_does(verdict: str, viol
         (("lock=raft",), "The fix is lock=raft. Press t to set lock, then b to run."),
     ],
 )
-def test_whoever_turned_too_little_is_told_what_it_takes(cure: tuple[str, ...], said: str) -> None:
+def test_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], said: str) -> None:
     view = incidents_at(sides=("broken",))
     run, card = view.runs["broken"], view.card
     assert run.outcome is not None
@@ -385,7 +388,7 @@ def test_whoever_turned_too_little_is_told_what_it_takes(cure: tuple[str, ...], 
     )
 
 
-def test_what_cures_it_is_told_before_the_harm_where_there_is_no_room_for_both() -> None:
+def test_fix_takes_priority_over_rule_names() -> None:
     view = incidents_at(sides=("broken",))
     run, card = view.runs["broken"], view.card
     assert run.outcome is not None
@@ -404,9 +407,7 @@ def test_what_cures_it_is_told_before_the_harm_where_there_is_no_room_for_both()
 @pytest.mark.parametrize(
     ("cure", "warned"), [(("fencing=on", "lock=raft"), True), (("fencing=on",), False), (("lock=raft",), False)]
 )
-def test_a_run_that_passed_with_a_part_of_the_cure_is_no_proof_that_the_rest_is_not_needed(
-    cure: tuple[str, ...], warned: bool
-) -> None:
+def test_pass_with_a_partial_fix_lists_the_missing_settings(cure: tuple[str, ...], warned: bool) -> None:
     view = incidents_at(sides=("broken",))
     run, card = view.runs["broken"], view.card
     assert run.outcome is not None

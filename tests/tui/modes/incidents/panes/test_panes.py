@@ -1,4 +1,4 @@
-"""The panes of the incident screens over a pair of runs that was kept, at moments of it, and over hard cases."""
+"""The incident panes, using snapshots of a recorded pair of runs and edge cases."""
 
 from __future__ import annotations
 
@@ -76,6 +76,8 @@ VIEWS["hard list"] = IncidentView(listed=LISTED)
 BARS = ("incident_title", "incident_pulse", "incident_narrator")
 PANES = ("incidents", "incident_card", "broken", "canonical", "course", "toggles", "findings", *BARS)
 SIZES = ((200, 50), (120, 36), (80, 24), (60, 18), (40, 6), (20, 3), (7, 2), (1, 1), (80, 0))
+DEFAULT_SIZES = ((80, 24), (20, 3), (80, 0))
+OTHER_SIZES = tuple(size for size in SIZES if size not in DEFAULT_SIZES)
 UIS = {
     "list": ui_state(screen="incidents", slug="stale-lock-holder"),
     "run": ui_state(screen="run", slug="stale-lock-holder", process="w1", toggle="fencing"),
@@ -95,12 +97,19 @@ def text_of(name: str, view: IncidentView, ui: UiState = UIS["run"], width: int 
     return ["".join(text for text, _ in row) for row in rows_of(name, view, ui, width, height)]
 
 
+@pytest.mark.parametrize(
+    "sizes",
+    [
+        pytest.param(DEFAULT_SIZES, id="default"),
+        pytest.param(OTHER_SIZES, id="other", marks=pytest.mark.exhaustive),
+    ],
+)
 @pytest.mark.parametrize("name", PANES)
-def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
+def test_rows_fit_their_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for seen, view in VIEWS.items():
         for kind, ui in UIS.items():
-            for width, height in SIZES:
+            for width, height in sizes:
                 where = (name, seen, kind, width, height)
                 rows = rows_of(name, view, ui, width, height)
                 assert len(rows) <= height, where
@@ -113,12 +122,12 @@ def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
                     assert all("".join(text for text, _ in row).translate(SEED_SIGNS).isascii() for row in rows), where
 
 
-# The report's own words may have these.
+# Non-ASCII characters that incident reports may contain.
 SEED_SIGNS = str.maketrans(dict.fromkeys("—“”’≤≥…−×", "."))
 
 
-def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
-    """As a whole, or not at all; of the settings each by itself, and those that cure first."""
+def test_panels_preview_the_incident_and_fix_before_a_run() -> None:
+    """The summary is complete or omitted. Settings are dropped one by one, those of the minimal fix last."""
     broken, canonical = (
         " ".join(" ".join(text_of(name, VIEWS["not run"])).split()) for name in ("broken", "canonical")
     )
@@ -141,7 +150,7 @@ def test_before_a_run_one_reads_what_will_happen_and_what_prevents_it() -> None:
         assert not any("…" in told for told in shown)
 
 
-def test_toggles_that_have_no_room_are_counted_and_what_one_does_is_told_as_far_as_there_is() -> None:
+def test_settings_pane_counts_hidden_settings_and_describes_the_selected_one() -> None:
     assert OVER.card is not None
     toggles = OVER.card.toggles
     many = replace(
@@ -155,13 +164,13 @@ def test_toggles_that_have_no_room_are_counted_and_what_one_does_is_told_as_far_
     assert " ".join(tall).count("word") == 40
 
 
-def test_while_a_run_goes_on_there_is_no_verdict_anywhere() -> None:
+def test_no_verdict_is_shown_during_a_run() -> None:
     for name in PANES[2:]:
         text = " ".join(text_of(name, incidents_at(2.9)))
         assert not any(word in text for word in ("FAIL", "PASS", "violation")), (name, text)
 
 
-def test_a_double_charge_is_red_with_a_sign_and_a_single_one_is_not() -> None:
+def test_only_a_double_charge_is_marked_bad() -> None:
     before, after = text_of("broken", incidents_at(1.6)), text_of("broken", OVER)
     assert not any("✖" in line for line in before)
     assert sum("2 ✖" in line for line in after) == 10
@@ -169,7 +178,7 @@ def test_a_double_charge_is_red_with_a_sign_and_a_single_one_is_not() -> None:
     assert "bad" in styles
 
 
-def test_the_cure_shows_what_was_refused() -> None:
+def test_fixed_run_shows_rejected_requests() -> None:
     lines = text_of("canonical", OVER)
     assert lines[0].startswith(" PASS")
     assert "refused as stale 10 ✓" in lines[0]
@@ -177,8 +186,8 @@ def test_the_cure_shows_what_was_refused() -> None:
 
 
 @pytest.mark.parametrize(("width", "height"), [(78, 9), (57, 11), (58, 11), (40, 12), (57, 30)])
-def test_a_row_stands_at_the_same_height_on_both_sides(width: int, height: int) -> None:
-    """What is red on one side is beside itself on the other, also where one of them has a row more, or wider counters."""
+def test_rows_are_aligned_on_both_sides(width: int, height: int) -> None:
+    """This also holds if one side has an extra row or wider counters."""
     canonical = OVER.runs["canonical"]
     rows = {name: cells for name, cells in canonical.rows.items() if name != "order-1004"} | {"order-9999": {}}
     view = replace(OVER, runs={**OVER.runs, "canonical": replace(canonical, rows=dict(reversed(rows.items())))})
@@ -189,7 +198,7 @@ def test_a_row_stands_at_the_same_height_on_both_sides(width: int, height: int) 
         ]
 
 
-def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
+def test_response_faults_are_described() -> None:
     run = incidents_at(1.6).runs["broken"]
     held = FaultSeen(-1, "hold_response", "checkout > payd", "hand", 1_500.0, run.now_ns - 900_000_000, hits=3)
     for fault, words in (
@@ -203,22 +212,25 @@ def test_answers_that_are_held_or_dropped_are_told_in_words() -> None:
         assert words in said
 
 
-def test_a_proxy_says_between_whom_it_stands() -> None:
+@pytest.mark.parametrize(
+    ("src", "dst", "label"), [("checkout", "payd", "checkout>payd"), ("america", "warehouse", "amer.>warehouse")]
+)
+def test_proxy_shows_its_link(src: str, dst: str, label: str) -> None:
     run = incidents_at(1.6).runs["broken"]
     fate = RecordLines(
         "supervisor.jsonl", 1, ({"mono_ns": run.went_ns, "event": "started", "process": "x1", "pid": 4711},)
     )
-    stands = {"mono_ns": run.went_ns, "process": "x1", "event": "proxy.stands", "src": "checkout", "dst": "payd"}
+    stands = {"mono_ns": run.went_ns, "process": "x1", "event": "proxy.stands", "src": src, "dst": dst}
     word = RecordLines("trace/x1.jsonl", 1, (stands,))
     for order in ((fate, word), (word, fate)):
         view = replace(incidents_at(1.6), runs={"broken": fold_all(run, order)})
         (lane,) = [line for line in text_of("course", view) if "x1" in line]
-        assert lane.startswith(" x1 ●  checkout>payd ")
+        assert lane.startswith(f" x1 ●  {label} ")
         (status,) = incident_status_rows(view, with_fields(UIS["run"], process="x1"), 80)
-        assert "x1 (proxy between checkout and payd)" in "".join(text for text, _ in status)
+        assert f"x1 (proxy between {src} and {dst})" in "".join(text for text, _ in status)
 
 
-def test_what_is_locked_now_says_by_whom_and_for_how_long_and_stays_when_there_is_no_room() -> None:
+def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
     card = load("2pc-in-doubt").card
     first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
     second_ns = 1_000_000_000
@@ -239,30 +251,30 @@ def test_what_is_locked_now_says_by_whom_and_for_how_long_and_stays_when_there_i
     }
 
 
-def test_where_there_is_no_room_the_red_rows_stay() -> None:
+def test_bad_rows_stay_visible_in_a_small_pane() -> None:
     lines = text_of("broken", crowded(), height=8)
     assert [line.split()[0] for line in lines if "✖" in line and "o-" in line] == ["o-007", "o-077", "o-177"]
     assert lines[-1] == " … 195 more"
 
 
-def test_beside_an_earlier_run_the_newest_rows_are_those_of_the_run_that_goes_on() -> None:
+def test_newest_rows_come_from_the_active_run() -> None:
     over, first = incidents_at().runs["canonical"], incidents_at(0.05).runs["broken"]
     begun = replace(OVER, runs={"canonical": over, "broken": replace(first, rows={name: {} for name in over.rows})})
     assert [line.split()[0] for line in text_of("broken", begun, height=6)[2:5]] == list(over.rows)[:3]
 
 
-def test_lanes_show_who_stands_still_and_where_the_fault_fell() -> None:
+def test_lanes_show_pauses_and_fault_positions() -> None:
     lines = text_of("course", incidents_at(1.6), width=100)
     lane = next(line for line in lines if line.startswith("▸w1"))
     assert "‖Z" in lane
     assert lane.count("‖") > 10
     assert any("pause w1" in line and "inside the window" in line for line in lines)
     assert "━━━" in next(line for line in lines if line.startswith(" vulnerable window"))
-    # The cell in which it stops may still hold the mark of its last word.
+    # The first cell of the pause may still hold the mark of the last record.
     assert lane.index("‖‖") - next(line for line in lines if line.startswith(" pause w1")).index("▒") in (0, 1)
 
 
-def test_the_chosen_process_has_its_last_words_where_there_is_room() -> None:
+def test_selected_process_shows_its_trace_if_there_is_room() -> None:
     lines = text_of("course", OVER, width=100, height=20)
     place = lines.index(" w1 trace")
     assert "lock.lost" in lines[-1]
@@ -271,13 +283,13 @@ def test_the_chosen_process_has_its_last_words_where_there_is_room() -> None:
     assert " w1 trace" not in text_of("course", OVER, width=100, height=9)
 
 
-def test_both_sides_have_one_scale() -> None:
+def test_timelines_share_one_scale() -> None:
     axis = text_of("course", OVER, width=160)[0]
     left, right = axis.split("│")
     assert left.split()[1:] == right.split()[1:]
 
 
-def test_a_fault_by_hand_is_told_from_the_cards() -> None:
+def test_manual_fault_is_distinguished_from_spec_faults() -> None:
     run = incidents_at(1.6).runs["broken"]
     fault = FaultSeen(-1, "kill", "w2", "hand", None, run.went_ns + 10**9)
     view = replace(OVER, runs={"broken": replace(run, faults=(*run.faults, fault))}, going=("broken",))
@@ -285,14 +297,14 @@ def test_a_fault_by_hand_is_told_from_the_cards() -> None:
     assert "modified manually" in text_of("broken", view)[0]
 
 
-def test_toggles_stand_as_they_are_on_each_side() -> None:
+def test_settings_show_the_values_of_each_side() -> None:
     fencing = next(line for line in text_of("toggles", OVER) if "fencing" in line)
     assert fencing.split() == ["▸", "fencing", "off", "on", "live"]
     assert "live (t)" in next(line for line in text_of("toggles", incidents_at(1.6)) if "fencing" in line)
     assert "next run" not in "".join(text_of("toggles", OVER))
 
 
-def test_what_is_chosen_for_the_next_run_is_not_told_of_the_last_one() -> None:
+def test_pending_setting_is_not_attributed_to_the_last_run() -> None:
     chosen = replace(OVER, chosen={"broken": {"fencing": "on", "ttl_ms": "500"}})
     assert differing_toggles(chosen, "broken") == differing_toggles(OVER, "broken")
     heading, *lines = text_of("toggles", chosen)
@@ -304,7 +316,7 @@ def test_what_is_chosen_for_the_next_run_is_not_told_of_the_last_one() -> None:
     assert "next run" not in text_of("toggles", begun)[0]
 
 
-def test_a_run_that_had_other_toggles_than_the_card_says_so() -> None:
+def test_run_with_changed_settings_is_marked() -> None:
     broken = replace(OVER.runs["broken"], toggles={**OVER.runs["broken"].toggles, "ttl_ms": "500"})
     view = replace(OVER, runs={"broken": broken})
     assert ("ttl_ms", "500*", "warn") in differing_toggles(view, "broken")
@@ -312,7 +324,7 @@ def test_a_run_that_had_other_toggles_than_the_card_says_so() -> None:
 
 
 def beside(side: str, *, earlier: bool = False, **fields: object) -> IncidentView:
-    """The pair, one side of it from before, or of another seed, scale or toggles."""
+    """Return the pair with one side from an earlier session, or with another seed, scale or settings."""
     run = OVER.runs[side]
     assert run.opened is not None
     assert run.outcome is not None
@@ -335,7 +347,7 @@ TOGGLED = OVER.runs["canonical"].toggles | {"ttl_ms": "500"}
         beside("broken", by_hand=("kill w1",)),
     ],
 )
-def test_what_is_no_pair_is_not_compared(view: IncidentView) -> None:
+def test_incomparable_runs_are_not_compared(view: IncidentView) -> None:
     said = sentence(view, UIS["run"])[0]
     assert "the fixed run passed" not in said
     assert said.startswith(
@@ -343,15 +355,15 @@ def test_what_is_no_pair_is_not_compared(view: IncidentView) -> None:
     )
 
 
-def test_a_pair_from_before_is_one_still() -> None:
+def test_pair_from_an_earlier_session_is_compared() -> None:
     assert "the fixed run passed" in sentence(replace(OVER, ours=frozenset()), UIS["run"])[0]
 
 
-def test_the_sentence_is_about_the_run_of_this_session() -> None:
+def test_narration_prefers_the_run_of_this_session() -> None:
     assert sentence(beside("broken", earlier=True), UIS["run"])[0].startswith("fixed: PASS")
 
 
-def test_a_run_from_before_is_marked_as_that() -> None:
+def test_earlier_run_is_labelled() -> None:
     screen = RunScreen(
         ThemeStyles(next(iter(THEMES))),
         Painter(
@@ -367,7 +379,7 @@ def test_a_run_from_before_is_marked_as_that() -> None:
     assert screen.beside("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
 
 
-def test_settings_that_have_no_room_in_the_frame_are_counted() -> None:
+def test_settings_that_do_not_fit_the_border_are_counted() -> None:
     screen = RunScreen(
         ThemeStyles(next(iter(THEMES))),
         Painter(
@@ -378,7 +390,7 @@ def test_settings_that_have_no_room_in_the_frame_are_counted() -> None:
     assert screen.beside("broken", OVER, 20) == (("  fencing=off", "dim"), ("  +1", "dim"))
 
 
-def test_standings_in_words() -> None:
+def test_run_state_texts() -> None:
     assert run_state_text(OVER, "broken") == ("FAIL  10 violations", "bad")
     assert short_run_state(OVER, "broken") == ("FAIL 10", "bad")
     assert short_run_state(OVER, "canonical") == ("PASS", "good")
@@ -386,12 +398,12 @@ def test_standings_in_words() -> None:
     assert run_state_text(VIEWS["lost"], "broken")[0] == "ended without a verdict"
 
 
-def test_the_kept_pair_is_small() -> None:
+def test_recorded_pair_is_small() -> None:
     assert (Path(__file__).parents[3] / "golden" / "pair.runs").stat().st_size < 100_000
     assert SIDES == tuple(kept().news)
 
 
-def test_names_that_begin_alike_and_are_too_long_keep_their_ends() -> None:
+def test_long_names_are_truncated_at_the_front() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     row = next(iter(run.rows.values()))
@@ -404,7 +416,7 @@ def test_names_that_begin_alike_and_are_too_long_keep_their_ends() -> None:
     assert "…ps://site.example/new/1 " in text
 
 
-def test_a_list_is_shown_as_words_and_what_should_be_the_same_is_compared() -> None:
+def test_list_values_are_shown_as_words_and_same_as_columns_are_compared() -> None:
     view = incidents_at(1.6)
     run = view.runs["broken"]
     assert run.opened is not None
@@ -430,10 +442,10 @@ def test_a_list_is_shown_as_words_and_what_should_be_the_same_is_compared() -> N
     short = [
         "".join(part for part, _ in line).split() for line in run_panel.rows_of(view, "broken", UIS["run"], 100, 4)
     ]
-    assert ["apart", "v1", "v2", "✖"] in short  # what is red stays where there is no room for all
+    assert ["apart", "v1", "v2", "✖"] in short  # bad rows stay visible
 
 
-def test_an_earlier_run_over_other_things_takes_no_room() -> None:
+def test_earlier_run_with_other_rows_takes_no_space() -> None:
     both = beside("canonical")
     broken, canonical = both.runs["broken"], both.runs["canonical"]
     assert broken.opened is not None

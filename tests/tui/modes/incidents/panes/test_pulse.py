@@ -1,4 +1,4 @@
-"""Row 2 of a run: every process has its sign, and of many each sign is counted."""
+"""Row 2 of the run screen: process glyphs and result summaries."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def told(view: IncidentView) -> str:
     return lines(pulse.rows(view, UiState(screen="run"), 80, 1))[0]
 
 
-def test_of_many_processes_each_sign_is_counted() -> None:
+def test_many_processes_are_counted_by_glyph() -> None:
     died = ("supervisor", {"ms": 1_000, "event": "exited", "process": "p9", "status": -9})
     run = run_of("split-brain-scheduler", [*started([f"p{i}" for i in range(60)]), died], 2_000)
     assert (
@@ -27,7 +27,7 @@ def test_of_many_processes_each_sign_is_counted() -> None:
     )
 
 
-def test_a_run_that_is_being_started_is_no_incident_that_never_ran() -> None:
+def test_starting_run_is_not_shown_as_no_runs() -> None:
     assert told(IncidentView()).strip() == "no runs yet"
     assert told(IncidentView(waiting=("broken",))).strip() == "starting a run"
     assert told(IncidentView(runs={"broken": RunView()})).strip() == "the run stopped before it wrote any records"
@@ -41,9 +41,7 @@ def test_a_run_that_is_being_started_is_no_incident_that_never_ran() -> None:
         ("PASS", 0, 0, "PASS"),
     ],
 )
-def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(
-    verdict: str, count: int, as_card: int, said: str
-) -> None:
+def test_changed_setting_is_shown_with_its_result(verdict: str, count: int, as_card: int, said: str) -> None:
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -71,7 +69,7 @@ def test_after_a_run_with_another_setting_it_says_which_and_what_came_of_it(
         ({"fencing": "on", "watchdog": "on", "check_before_write": "on", "lock": "raft"}, "4 settings changed"),
     ],
 )
-def test_what_many_settings_came_to_is_never_cut(turned: dict[str, str], named: str) -> None:
+def test_result_of_many_settings_is_not_truncated(turned: dict[str, str], named: str) -> None:
     view = incidents_at()
     run = view.runs["broken"]
     assert run.outcome is not None
@@ -84,7 +82,7 @@ def test_what_many_settings_came_to_is_never_cut(turned: dict[str, str], named: 
     assert told(view).strip() == f"BROKEN {named}: FAIL 10 → PASS, fixed"
 
 
-def test_after_a_run_by_hand_it_says_what_a_setting_came_too_late_for() -> None:
+def test_late_fix_in_a_manual_run_is_explained() -> None:
     over = incidents_at(sides=("broken",))
     run = over.runs["broken"]
     assert run.outcome is not None
@@ -94,7 +92,7 @@ def test_after_a_run_by_hand_it_says_what_a_setting_came_too_late_for() -> None:
     assert told(late).strip() == "BROKEN fencing=on was set mid-run: holds taken before never expire"
 
 
-def test_harm_by_hand_that_proves_nothing_has_its_reason() -> None:
+def test_inconclusive_manual_run_lists_unmet_conditions() -> None:
     over = incidents_at(sides=("broken",))
     run = over.runs["broken"]
     assert run.outcome is not None

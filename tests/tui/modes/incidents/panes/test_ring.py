@@ -1,4 +1,4 @@
-"""The ring of a cluster: who owns the keys at each moment of a removal, and what is told of whom."""
+"""The hash ring diagram during the removal of a server."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from tui.state import UiState
     ("ms", "figures"),
     [
         (4_000, set()),
-        (6_100, set()),  # it is suspected, which moves nothing
+        (6_100, set()),  # suspected; ownership is unchanged
         (6_300, {"4"}),
         (6_700, {"4"}),
         (7_000, set()),  # it is back
-        (20_000, {"1"}),  # after the sixth the first comes again
+        (20_000, {"1"}),  # wraps around from the sixth server to the first
     ],
 )
-def test_keys_are_with_the_next_server_while_their_own_is_out(ms: int, figures: set[str]) -> None:
+def test_next_server_owns_the_keys_of_a_removed_server(ms: int, figures: set[str]) -> None:
     rows = ring.rows(removed(ms), UiState(), 58, 9)
     assert {text[0] for row in rows for text, style in row if style == "warn" and text.isdigit()} == figures
 
 
-def test_who_stood_still_and_was_removed_has_its_story_inside() -> None:
+def test_removed_server_status_is_shown_inside_the_ring() -> None:
     before = whole(ring.rows(removed(6_300), UiState(), 78, 7))
     assert "‖db3 paused 1.3 s · suspected" in before
     assert "removed by db1" in before
@@ -38,7 +38,7 @@ def test_who_stood_still_and_was_removed_has_its_story_inside() -> None:
     assert "suspected" not in whole(after)
 
 
-def test_rows_that_a_server_was_sent_stand_beside_its_name() -> None:
+def test_received_rows_are_shown_beside_the_server() -> None:
     rows = ring.rows(removed(7_000), UiState(), 58, 9)
     assert "+100 db5●" in line_with(rows, "db5●")
     assert "●db3 +486" in line_with(rows, "+486")
@@ -46,13 +46,13 @@ def test_rows_that_a_server_was_sent_stand_beside_its_name() -> None:
 
 
 @pytest.mark.parametrize(("width", "height"), [(58, 9), (58, 20), (112, 20)])
-def test_no_figure_of_the_ring_reads_as_one_of_a_name(width: int, height: int) -> None:
+def test_ring_digits_are_separated_from_names(width: int, height: int) -> None:
     for ms in (4_000, 6_300, 7_000):
         text = whole(ring.rows(removed(ms), UiState(), width, height))
         assert {*re.findall(r"db\d+", text)} == {f"db{number}" for number in range(1, 7)}
 
 
-def test_where_there_is_no_room_for_a_ring_there_is_a_table() -> None:
+def test_small_pane_falls_back_to_a_table() -> None:
     view = view_of("gc-false-positive", removed(7_000))
     assert "rows received" in whole(broken.rows(view, UiState(), 100, 6))
     assert "rows received" not in whole(broken.rows(view, UiState(), 100, 9))

@@ -1,4 +1,4 @@
-"""How processes of a run are said to be."""
+"""Display states of a run's processes."""
 
 from msgspec.structs import replace
 
@@ -6,7 +6,7 @@ from tests.tui.golden.kept_runs import incidents_at
 from tui.modes.incidents.panes.run_status import state_of
 
 
-def test_nobody_works_on_in_a_run_that_was_ended() -> None:
+def test_stopped_run_has_no_running_processes() -> None:
     run = incidents_at(0.1, ("broken",)).runs["broken"]
     working = next(process for process in run.processes.values() if process.state == "up")
     assert state_of(working, run) == "up"

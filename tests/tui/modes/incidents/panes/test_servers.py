@@ -1,4 +1,4 @@
-"""Servers drawn where they stand in the cluster: whose word counts, and that all of it fits."""
+"""The rack diagram and server labels."""
 
 from __future__ import annotations
 
@@ -18,18 +18,18 @@ from tui.state import UiState
 @pytest.mark.parametrize(
     ("name", "said"),
     [
-        ("db1", "down 9.4 s"),  # its parent's word
+        ("db1", "down 9.4 s"),  # state reported by the runner
         ("db2", "trying db1"),
-        ("db3", ""),  # it has run from the beginning, and said nothing of its start
-        ("db4", "no seed ✖"),  # it ended by itself, and its last word is why
-        ("db5", ""),  # what it said before it was started again is over
+        ("db3", ""),  # running since the start, without a startup record
+        ("db4", "no seed ✖"),  # exited by itself; its last record gives the reason
+        ("db5", ""),  # records from before the restart are ignored
     ],
 )
-def test_what_a_server_does_is_its_parents_word_or_its_own_last_one(name: str, said: str) -> None:
+def test_activity_is_the_process_state_or_its_latest_record(name: str, said: str) -> None:
     assert current_activity(seedless(), name)[0] == said
 
 
-def test_racks_stand_beside_each_other_with_their_servers_below_one_another() -> None:
+def test_racks_are_columns_of_servers() -> None:
     rows = racks(seedless(), UiState(), 58, 8)
     assert lines(rows)[:4] == [
         " rack 1             rack 2             rack 3",
@@ -47,18 +47,18 @@ def test_racks_are_not_drawn_too_narrow_for_server_states() -> None:
     assert drawing(run, [run], UiState(), 36, 8) is None
 
 
-def test_where_there_is_no_room_each_server_has_one_line() -> None:
+def test_small_pane_uses_one_line_per_server() -> None:
     rows = racks(seedless(), UiState(), 58, 6)
     assert len(rows) == 4
     assert line_with(rows, "db2") == " ●db2 trying db1    ●db5               ●db8"
 
 
-def test_a_server_of_which_nothing_is_known_is_there() -> None:
+def test_server_without_records_is_shown() -> None:
     run = seedless()
     assert "db9" in line_with(racks(RunView(opened=run.opened), UiState(), 58, 8), "db3")
 
 
-def test_in_a_table_of_processes_a_dead_one_is_no_leader_and_each_answer_is_a_sign() -> None:
+def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:
     rows = broken.rows(view_of("stale-config-read", old_configuration()), UiState(), 58, 11)
     assert [line.split()[0] for line in lines(rows)[3:]] == ["✖kv1", "●kv2", "●kv3", "●kv4", "●kv5"]
     assert line_with(rows, "kv1").split() == ["✖kv1", "down", "4.0", "s", "4", "19", "·"]
@@ -66,7 +66,7 @@ def test_in_a_table_of_processes_a_dead_one_is_no_leader_and_each_answer_is_a_si
     assert line_with(rows, "kv5").split() == ["●kv5", "follower", "4", "18", "111", "✖"]
 
 
-def test_no_red_stands_on_a_side_that_passed() -> None:
+def test_passing_run_has_no_red_values() -> None:
     run = seedless()
     passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", Violations(0, {}, ()), {}, {}, 1.0, "")
     assert "exits 2 ✖" in whole(racks(run, UiState(), 58, 8))

@@ -1,4 +1,4 @@
-"""The settings of an incident have as much room as their longest values, and the verdict beside them gets the rest."""
+"""Sizing of the settings pane."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tui.state import UiState
 @pytest.mark.parametrize(
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
-def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None:
+def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
     untouched = IncidentView(card=card_of(found))
     other = next(toggle for toggle in untouched.toggles if toggle.broken != toggle.canonical)
     turned = IncidentView(card=untouched.card, chosen={"broken": {other.name: other.canonical}})
@@ -29,7 +29,7 @@ def test_no_value_is_cut_nor_what_an_arrow_before_it_means(found: Entry) -> None
 @pytest.mark.parametrize(
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
-def test_what_a_setting_does_is_whole_on_a_small_terminal(found: Entry) -> None:
+def test_description_is_complete_on_a_small_terminal(found: Entry) -> None:
     view = IncidentView(card=card_of(found))
     for toggle in view.toggles:
         told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))

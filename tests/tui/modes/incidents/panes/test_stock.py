@@ -1,4 +1,4 @@
-"""Incident 22 at one look: what both shops show, what they have promised, and who cannot hear whom."""
+"""The run panel of incident 22 (PN-counter oversell)."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from tui.modes.incidents.panes import broken, narrator, timeline
 from tui.state import UiState
 
 SLUG = "pn-counter-oversell"
-# What is left for the pane at 80x24, 120x36 and 200x50.
+# The pane's size at 80x24, 120x36 and 200x50.
 PANES = [(76, 8), (56, 13), (96, 24)]
 
 
 @pytest.mark.parametrize(("width", "height"), PANES)
-def test_both_shops_sell_until_the_merge_is_below_zero(width: int, height: int) -> None:
+def test_merged_stock_falls_below_zero(width: int, height: int) -> None:
     before, after = (broken.rows(view_of(SLUG, oversold(ms)), UiState(), width, height) for ms in (8_900, 9_999))
     assert "-15" not in whole(before)
     assert "oversold 0" in whole(before)
@@ -27,7 +27,7 @@ def test_both_shops_sell_until_the_merge_is_below_zero(width: int, height: int) 
     assert style_of(after, "✖███") == "bad"
 
 
-def test_members_that_this_run_does_not_have_are_not_named() -> None:
+def test_absent_group_members_are_not_named() -> None:
     view = view_of(SLUG, oversold(5_000))
     assert "broken: europe is partitioned for 3.5 s" in whole(
         narrator.rows(view, ui_state(screen="run", slug=SLUG), 120, 3)

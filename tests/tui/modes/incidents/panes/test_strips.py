@@ -1,4 +1,4 @@
-"""Many cells as strips: what is full is red, a marked cell is never hidden by its neighbours, and lengths can be compared."""
+"""Shaded strips: levels, marks, pooling and wrapping."""
 
 from __future__ import annotations
 
@@ -24,16 +24,16 @@ def sketch(*told: dict[str, Any]) -> RunView:
 
 
 def drawn(run: RunView, width: int, room: int) -> list[str]:
-    """The strips alone, in a pane that leaves them `width` cells."""
+    """Render only the strips, with `width` cells available to them."""
     return [line[LEFT:] for line in lines(strips.rows(run, LEFT + width + 1, room))[1:]]
 
 
-def test_a_cell_is_a_shade_and_a_marked_one_a_sign() -> None:
+def test_entries_are_shades_and_marks_are_glyphs() -> None:
     run = sketch({"levels": "0159" * 4, "marked": [2]})
     assert drawn(run, 60, 2) == ["·░◆█" + "·░▒█" * 3]
 
 
-def test_where_there_are_more_cells_than_places_the_fullest_is_shown_and_the_heading_says_so() -> None:
+def test_pooled_entries_show_the_maximum_and_a_heading_note() -> None:
     run = sketch({"levels": "0000" * 9 + "0900", "marked": [0]}, {"levels": "0" * 20})
     shown = strips.rows(run, LEFT + 21, 3)
     assert "max of 2" in lines(shown)[0]
@@ -41,17 +41,17 @@ def test_where_there_are_more_cells_than_places_the_fullest_is_shown_and_the_hea
     assert style_of(shown, "█") == "bad"
 
 
-def test_a_strip_is_folded_where_there_is_room() -> None:
+def test_strip_wraps_if_there_is_room() -> None:
     run = sketch({"levels": "1" * 30})
     assert drawn(run, 20, 2) == ["░" * 15]
     assert drawn(run, 20, 9) == ["░" * 15] * 2
 
 
-def test_what_is_no_strip_is_left_blank() -> None:
+def test_invalid_strip_is_blank() -> None:
     assert drawn(sketch({"levels": 7}), 60, 2) == [""]
 
 
-def test_the_incident_shows_whose_cells_are_marked() -> None:
+def test_incident_shows_the_owner_of_marked_entries() -> None:
     view = view_of(
         "cms-collateral", sketch({"levels": "9" * 256, "marked": [3]}, {"levels": "9" * 256, "marked": [77]})
     )
@@ -60,7 +60,7 @@ def test_the_incident_shows_whose_cells_are_marked() -> None:
     assert "198.18.0.28" in shown
 
 
-def test_what_was_left_out_of_a_merge_is_faint_and_a_shorter_strip_is_shorter() -> None:
+def test_unmerged_entries_are_faint_and_lengths_are_proportional() -> None:
     short, long = {"levels": "3" * 64, "used": 64}, {"levels": "3" * 128, "used": 64}
     told = [("merged", short), ("shard 1", short), ("shard 3", long)]
     rows = [
@@ -87,7 +87,7 @@ def test_ten_shards_and_their_merge_have_a_strip_each(width: int, room: int) -> 
     assert [line[:9].strip() for line in shown if "░" in line and line[:9].strip()] == names
 
 
-def test_rows_without_a_place_are_counted() -> None:
+def test_rows_that_do_not_fit_are_counted() -> None:
     run = sketch(*[{"levels": "11"}] * 5)
     assert [line.strip() for line in lines(strips.rows(run, 60, 4))][2:] == ["row 2   7        ░░", "… 3 more"]
     assert len(strips.rows(run, 60, 6)) == 6

@@ -1,4 +1,4 @@
-"""What stands in the table of a run where there is no room for all of it: what decides."""
+"""Row and column priorities in a run's table."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ COLUMNS = tuple(
 
 
 def pair(rows: int, sold: dict[str, set[int]]) -> IncidentView:
-    """Runs with these columns; `sold`: side -> rows that have been sold."""
+    """Build runs with these columns. `sold` maps each side to its sold rows."""
     runs = {}
     for side in SIDES:
         run: RunView = OVER.runs[side]
@@ -52,7 +52,7 @@ def table(view: IncidentView, side: str, width: int, height: int) -> list[str]:
     ("width", "shown"),
     [(80, ["asked", "held", "paid", "tried", "sold"]), (58, ["asked", "paid", "sold"]), (36, ["paid", "sold"])],
 )
-def test_no_column_is_cut_and_those_that_decide_stay(width: int, shown: list[str]) -> None:
+def test_decisive_columns_are_kept_untruncated(width: int, shown: list[str]) -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     for side in SIDES:
         heading = table(view, side, width, 9)[0]
@@ -60,13 +60,13 @@ def test_no_column_is_cut_and_those_that_decide_stay(width: int, shown: list[str
         assert heading.endswith(f"+{5 - len(shown)}") == (len(shown) < 5)
 
 
-def test_rows_that_are_right_on_one_side_only_come_before_those_that_are_alike() -> None:
+def test_differing_rows_take_priority() -> None:
     view = pair(40, {"broken": set(range(40)) - {17, 23}, "canonical": set(range(40))})
     for side in SIDES:
         assert {"u17", "u23"} <= {line.split()[0] for line in table(view, side, 80, 6)}
 
 
-def test_what_an_earlier_run_of_another_seed_named_takes_no_place_of_these() -> None:
+def test_rows_of_an_earlier_seed_do_not_displace_current_rows() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     run, earlier = (view.runs[side] for side in SIDES)
     assert run.opened is not None
@@ -77,8 +77,8 @@ def test_what_an_earlier_run_of_another_seed_named_takes_no_place_of_these() -> 
     assert [line.split()[0] for line in shown if line] == ["units", "u0", "u1", "u2"]
 
 
-def test_what_the_verdict_names_is_shown_and_marked_though_no_value_of_it_is_red() -> None:
-    """A unit that is held for ever has no sale that could be wrong."""
+def test_row_named_by_a_violation_is_marked_without_a_bad_value() -> None:
+    """A unit that is held forever has no sale record to mark."""
     view = pair(40, {side: set(range(40)) - {17} for side in SIDES})
     broken = view.runs["broken"]
     assert broken.outcome is not None
@@ -94,7 +94,7 @@ def test_what_the_verdict_names_is_shown_and_marked_though_no_value_of_it_is_red
     assert not any("✖" in line for line in going)
 
 
-def test_a_verdict_about_slot_4_marks_that_slot_and_not_the_one_with_the_number_of_a_customer() -> None:
+def test_violation_marks_its_slot_and_not_a_matching_customer_number() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     broken = view.runs["broken"]
     assert broken.outcome is not None
@@ -107,7 +107,7 @@ def test_a_verdict_about_slot_4_marks_that_slot_and_not_the_one_with_the_number_
     assert [line.split()[0] for line in shown if "✖" in line] == ["✖4"]
 
 
-def test_when_all_is_over_what_a_cure_did_stays_though_later_rows_are_left_out() -> None:
+def test_good_rows_stay_visible_after_the_run() -> None:
     view = pair(40, {side: {3} for side in SIDES})
     for side in SIDES:
         rows = {name: {i: Cell(1, int(name[1:])) for i in cells} for name, cells in view.runs[side].rows.items()}
@@ -116,7 +116,7 @@ def test_when_all_is_over_what_a_cure_did_stays_though_later_rows_are_left_out()
         assert "u3" in {line.split()[0] for line in table(view, side, 80, 6)}
 
 
-def test_counters_that_just_fit_are_whole() -> None:
+def test_counters_that_exactly_fit_are_not_truncated() -> None:
     view = pair(3, {side: {0, 1, 2} for side in SIDES})
     counters = tuple(
         Column(title=title, of="ledger:x", bad="> 20")

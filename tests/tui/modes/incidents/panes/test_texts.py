@@ -1,4 +1,4 @@
-"""What several editors show: where their texts part, what is inverted there, and what is said of each."""
+"""The live texts of collaborative editors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def inverted(found: list[Row]) -> list[str]:
     return [text for row in found for text, style in row if style == "caret"]
 
 
-def test_each_editor_says_what_is_pending_and_whether_all_have_one_text() -> None:
+def test_editor_shows_pending_edits_and_sync_state() -> None:
     found = rows()
     assert [line.strip() for line in lines(found) if "revision" in line] == [
         "●alice  ✓ in sync  pending 4  revision 11",
@@ -31,7 +31,7 @@ def test_each_editor_says_what_is_pending_and_whether_all_have_one_text() -> Non
     assert whole(rows("other ")).count("differs") == 3
 
 
-def test_a_figure_is_whole_or_left_out() -> None:
+def test_metric_is_complete_or_omitted() -> None:
     assert lines(rows(width=40))[1].strip() == "●alice  ✓ in sync  pending 4"
 
 
@@ -44,11 +44,11 @@ def test_a_figure_is_whole_or_left_out() -> None:
         ("GOOD MORNING the nistopped ght train ", ["stopped ", "stopped ", "stopped "]),
     ],
 )
-def test_only_what_others_do_not_have_there_is_inverted(alice: str, marked: list[str]) -> None:
+def test_only_differing_characters_are_inverted(alice: str, marked: list[str]) -> None:
     assert inverted(rows(alice)) == marked
 
 
-def test_long_texts_are_shown_from_where_they_part_on_and_lie_below_each_other() -> None:
+def test_long_texts_are_aligned_at_the_divergence() -> None:
     before = " ".join(f"word{number}" for number in range(60)) + " "
     after = " ".join(f"more{number}" for number in range(60))
     shown = lines(rows(f"{before}HERE {after}", before + after, height=14))
@@ -58,11 +58,11 @@ def test_long_texts_are_shown_from_where_they_part_on_and_lie_below_each_other()
     assert sum(line.endswith("…") for line in shown) == 3
 
 
-def test_a_small_pane_has_a_table() -> None:
+def test_small_pane_falls_back_to_a_table() -> None:
     assert " replica pending" in whole(rows(width=29))
     assert " replica pending" in whole(rows(height=7))
     assert " replica pending" not in whole(rows(height=9))
 
 
-def test_as_many_lines_whatever_the_texts_are() -> None:
+def test_line_count_is_independent_of_the_texts() -> None:
     assert len(rows()) == len(rows("a " * 300)) == 12

@@ -1,4 +1,4 @@
-"""Many rows as tiles: the same row at the same place in each, what a sign says, and what is done where there are too many."""
+"""The tile diagram: glyphs, alignment and pooling."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tui.state import UiState
 
 
 def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
-    """Its title and its lines, without the others."""
+    """Extract one tile's title and lines."""
     count = len(run.view.column)
     cells = (width - 1 - tiles.GAP * (count - 1)) // count
     begin = 1 + number * (cells + tiles.GAP)
@@ -23,27 +23,27 @@ def tile(run: RunView, number: int, width: int, room: int) -> list[str]:
     ]
 
 
-def test_a_replica_that_has_what_another_lacks_is_seen_beside_it() -> None:
+def test_replica_differences_are_visible_side_by_side() -> None:
     assert tile(carts(), 0, 58, 9) == ["‖db1 90", *["2" * 12] * 7, "2" * 6]
     assert tile(carts(), 1, 58, 9)[:3] == ["●db2 10", "2" * 10 + "··", "·" * 12]
     assert tile(carts(), 3, 58, 9)[:3] == ["version 80 ✖", "✓" * 10 + "✖✖", "✖" * 12]
 
 
-def test_where_there_is_room_signs_stand_apart() -> None:
+def test_glyphs_are_spaced_if_there_is_room() -> None:
     assert tile(carts(), 1, 98, 14)[1] == "2 2 2 2 2 2 2 2 2 2 ·"
 
 
-def test_where_there_are_more_rows_than_places_the_worst_of_several_stays_and_the_tile_says_so() -> None:
-    """Of two carts one is in order: the place is not."""
+def test_pooled_rows_show_the_worst_value_and_a_title_note() -> None:
+    """A position that pools a good and a bad cart is bad."""
     crowded = tile(carts(11), 3, 58, 2)
     assert crowded == ["version 1 ✖", "✓" * 10 + "✖"]
     pooled = lines(tiles.rows(carts(), [carts()], UiState(), 118, 2))
     assert "version 80 ✖ worst of 4" in pooled[0]
     assert pooled[1].split()[-1] == "✓✓✖" + "✖" * 20
-    assert tile(carts(), 0, 58, 3)[0] == "‖db1 90 1:4"  # no half words
+    assert tile(carts(), 0, 58, 3)[0] == "‖db1 90 1:4"  # no truncated words
 
 
-def test_tiles_move_nearer_before_two_rows_share_a_place() -> None:
+def test_gap_narrows_before_rows_are_pooled() -> None:
     """Ninety carts in seven lines."""
     shown = lines(tiles.rows(carts(), [carts()], UiState(), 58, 8))
     assert shown[0].split() == ["‖db1", "90", "●db2", "10", "●db3", "0", "version", "80", "✖"]
@@ -51,15 +51,15 @@ def test_tiles_move_nearer_before_two_rows_share_a_place() -> None:
 
 
 @pytest.mark.parametrize(("at", "sign"), [(0, "✖"), (59, "✖"), (60, "✓"), (89, "✓"), (90, "·")])
-def test_a_key_is_compared_with_what_the_other_side_reads(at: int, sign: str) -> None:
+def test_key_is_compared_with_the_other_sides_read(at: int, sign: str) -> None:
     there = "".join("".join(tile(oceans_apart(), 1, 58, 9)[1:]).split())
     assert there[at] == sign
     assert tile(oceans_apart(), 1, 58, 9)[0] == "US reads 60 ✖"
     assert "".join("".join(tile(oceans_apart(), 0, 58, 9)[1:]).split()) == "e" * 100
 
 
-def test_a_read_that_failed_is_no_write_that_was_refused() -> None:
-    """The verdict counts writes only, by the same name."""
+def test_failed_read_is_not_counted_as_a_rejected_write() -> None:
+    """The verdict uses the same name and counts only writes."""
     asked = [
         ("history/weu", {"ms": ms, "type": "fail", "f": f, "value": {"key": "eu-1"}})
         for ms, f in ((1, "get"), (2, "put"), (3, "get"))
@@ -67,8 +67,8 @@ def test_a_read_that_failed_is_no_write_that_was_refused() -> None:
     assert run_of("local-quorum-divergence", asked, 10).counters[0].value == 1
 
 
-def test_both_sides_have_their_rows_at_the_same_places() -> None:
-    """Also where one of them has met fewer."""
+def test_tiles_are_aligned_on_both_sides() -> None:
+    """This also holds if one side has fewer rows."""
     few = replace(carts(), rows=dict(list(carts().rows.items())[40:]))
     for run in (carts(), few):
         shown = lines(tiles.rows(run, [carts(), few], UiState(), 58, 9))
@@ -76,7 +76,7 @@ def test_both_sides_have_their_rows_at_the_same_places() -> None:
         assert shown[4][1:13] == ("2" * 12 if run is not few else "····22222222")
 
 
-def test_the_note_says_what_the_signs_mean_and_a_small_pane_has_the_table() -> None:
+def test_note_explains_glyphs_and_small_pane_uses_a_table() -> None:
     view = view_of("one-quorum-stale", carts())
     assert carts().view.note
     assert carts().view.note in whole(broken.rows(view, UiState(), 58, 12))
@@ -85,14 +85,14 @@ def test_the_note_says_what_the_signs_mean_and_a_small_pane_has_the_table() -> N
     assert style_of(broken.rows(view, UiState(), 58, 12), "✖") == "bad"
 
 
-def test_the_note_stays_when_every_place_is_taken() -> None:
-    """A hundred keys have room with blanks between them only where nobody says what the signs mean."""
+def test_note_stays_visible_when_tiles_are_full() -> None:
+    """A hundred spaced glyphs would fit only without the note."""
     shown = lines(broken.rows(view_of("local-quorum-divergence", oceans_apart()), UiState(), 78, 8))
     assert shown[-1].strip() == oceans_apart().view.note
     assert len(shown) <= 8
 
 
-def test_a_field_that_was_saved_and_is_gone_is_red_and_what_nobody_has_looked_at_is_neither() -> None:
+def test_lost_field_is_bad_and_unread_field_is_neutral() -> None:
     email, phone = ("".join("".join(tile(profiles(), number, 58, 9)[1:]).split()) for number in (0, 1))
     assert (email, phone) == ("✖" * 30 + "s" * 20, "✓" * 30 + "s" * 20)
     shown = whole(broken.rows(view_of("lww-lost-update", profiles()), UiState(), 78, 9))

@@ -1,4 +1,4 @@
-"""Whose lanes stand first in the course of a run: where there is no room for all, those whom a fault concerns."""
+"""The timeline pane: lane order, marks and labels."""
 
 from __future__ import annotations
 
@@ -23,22 +23,22 @@ def fault(do: str, target: str, who: list[str]) -> Lines:
 @pytest.mark.parametrize(
     ("lines", "first"),
     [
-        ([], ("kv5", "admin", "fleet")),  # by the card's plan: it is to be cut off
+        ([], ("kv5", "admin", "fleet")),  # the spec plans to partition it
         (fault("kill", "kv.leader", ["kv3"]), ("kv3", "kv5", "admin")),
         (fault("cut", "kv1 kv2 | kv3 kv4 kv5", ["kv1", "kv3"]), ("kv1", "kv2", "kv5")),
     ],
 )
-def test_whom_a_fault_concerns_comes_first(lines: Lines, first: tuple[str, ...]) -> None:
+def test_fault_targets_come_first(lines: Lines, first: tuple[str, ...]) -> None:
     run = run_of("stale-config-read", [*started([*MEMBERS, "admin", "fleet"]), *lines], 4_000)
     assert tuple(process.name for process in ordered_processes(run))[:3] == first
 
 
-def test_a_cut_through_the_middle_tells_nobody_from_the_others() -> None:
+def test_even_partition_prioritizes_no_process() -> None:
     run = run_of("local-quorum-divergence", started([f"db{i}" for i in range(1, 7)]), 4_000)
     assert tuple(process.name for process in ordered_processes(run))[:3] == ("auditor", "weu", "wus")  # clients
 
 
-def test_words_written_one_after_the_other_are_one_deed_and_hide_no_fault() -> None:
+def test_typed_words_share_a_lane_and_hide_no_fault() -> None:
     slowed = fault("slow", "alice | bob | carol | docs", ["x1", "x2"])
     typed = [
         ("faults", {"ms": at_ms, "phase": phase, "step": step, "do": "type", "target": "alice", "who": ["alice"]})
@@ -56,8 +56,8 @@ def lane(shown: list[str], name: str) -> str:
     return next(line for line in shown if line[1:].startswith(f"{name} "))[21:]
 
 
-def test_a_lane_marks_what_the_picture_is_made_of_and_no_state_that_is_told_again_and_again() -> None:
-    """Who called an election, and when somebody's role was another one."""
+def test_lane_marks_displayed_events_but_not_repeated_states() -> None:
+    """The marks are election starts and role changes."""
     roles = ["follower"] * 8 + ["candidate"] * 2 + ["leader"] * 10
     state: Lines = [
         ("trace/kv1", {"ms": 200 * i, "event": "raft.state", "process": "kv1", "role": role, "term": i, "commit": i})
@@ -78,7 +78,7 @@ def test_legend_shows_only_whole_entries(width: int) -> None:
     assert lines([legend(width, ascii=True)])[0].isascii()
 
 
-def test_where_there_is_no_room_the_quiet_lanes_are_counted() -> None:
+def test_hidden_quiet_lanes_are_counted() -> None:
     names = [f"kv{i}" for i in range(1, 6)]
     role: Lines = [("trace/kv5", {"ms": 1_000, "event": "raft.role", "process": "kv5", "role": "candidate"})]
     view = view_of("election-storm", run_of("election-storm", [*started(names), *role], 4_000))
@@ -90,8 +90,8 @@ def test_where_there_is_no_room_the_quiet_lanes_are_counted() -> None:
     assert "quiet processes: ↑ ↓ to scroll" in alone[-1], "z has done what it can"
 
 
-def test_the_lane_of_whom_the_picture_says_something_bad_goes_last() -> None:
-    """Four elections that one calls are too many."""
+def test_lane_with_a_bad_value_is_hidden_last() -> None:
+    """Four elections started by one node exceed the limit."""
     calls = [("kv1", 1), *(("kv5", at) for at in (1, 2, 3, 4))]
     told: Lines = [
         ("trace/" + name, {"ms": 1_000 * at, "event": "raft.role", "process": name, "role": "candidate"})
@@ -105,7 +105,7 @@ def test_the_lane_of_whom_the_picture_says_something_bad_goes_last() -> None:
     assert "more processes: z to show" in shown[-1]
 
 
-def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
+def test_default_selection_waits_for_the_fault_target() -> None:
     """Clients are known before servers have started."""
     ui = ui_state(screen="run", slug="gc-false-positive")
     starting = view_of("gc-false-positive", replace(run_of("gc-false-positive", [], 0), went_ns=0))
@@ -122,7 +122,7 @@ def test_the_cursor_waits_for_the_one_that_a_run_is_about() -> None:
         ("db1 db2 db3 db4 | db5 db6 db7 db8 db9", "partition db1,db2 +2"),
     ],
 )
-def test_whom_a_cut_separates_stands_whole_beside_its_bar(target: str, said: str) -> None:
+def test_partition_label_is_not_truncated(target: str, said: str) -> None:
     run = run_of(
         "local-quorum-divergence",
         [*started([f"db{i}" for i in range(1, 10)]), *fault("cut", target, ["db1", "db5"])],

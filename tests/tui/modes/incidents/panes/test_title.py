@@ -8,7 +8,7 @@ from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import OVER, beside, text_of
 
 
-def test_each_side_has_its_own_seed_where_they_differ() -> None:
+def test_differing_seeds_are_shown_per_side() -> None:
     seed = OVER.runs["broken"].opened.seed  # type: ignore[union-attr]
     (same,) = text_of("incident_title", OVER, width=200)
     assert same.count(f"seed {seed}") == same.count("seed") == 1
@@ -21,7 +21,7 @@ def test_each_side_has_its_own_seed_where_they_differ() -> None:
     assert f"broken FAIL 10 seed {seed} │ fixed PASS seed {seed} time ×3 " in slow
 
 
-def test_a_small_terminal_leaves_out_words_and_no_verdict() -> None:
+def test_small_terminal_keeps_the_verdicts() -> None:
     assert text_of("incident_title", OVER, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
@@ -30,14 +30,14 @@ def test_a_small_terminal_leaves_out_words_and_no_verdict() -> None:
     )
 
 
-def test_two_verdicts_keep_their_places_while_the_processes_of_one_side_still_leave() -> None:
+def test_verdict_order_is_stable_during_shutdown() -> None:
     leaving = replace(OVER, going=("canonical",))
     assert text_of("incident_title", leaving, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ FAIL 10 │ PASS │ seed 7 "
     )
 
 
-def test_beside_the_longest_name_one_still_reads_how_long_it_takes() -> None:
+def test_progress_fits_beside_the_longest_name() -> None:
     view = incidents_at(1.6)
     assert view.card is not None
     long = replace(
@@ -46,7 +46,7 @@ def test_beside_the_longest_name_one_still_reads_how_long_it_takes() -> None:
     assert text_of("incident_title", long, width=80)[0].startswith(" ╱╱ 16 idempotency-key-collision │ both 2/~3 s ")
 
 
-def test_beside_a_long_name_the_side_that_runs_alone_says_how_long_it_takes() -> None:
+def test_progress_of_a_single_run_fits_beside_a_long_name() -> None:
     view = incidents_at(1.6)
     assert view.card is not None
     card = replace(view.card, n=10, slug="local-quorum-divergence")
@@ -57,20 +57,20 @@ def test_beside_a_long_name_the_side_that_runs_alone_says_how_long_it_takes() ->
     assert text_of("incident_title", alone, width=80)[0].startswith(" ╱╱ 10 local-quorum-divergence │ fixed 2/~24 s ")
 
 
-def test_what_was_done_by_hand_says_so_beside_an_earlier_run_of_the_other_side() -> None:
+def test_manual_badge_is_shown_beside_an_earlier_run() -> None:
     earlier = replace(beside("canonical", seed=77), by_hand=("broken",))
     assert text_of("incident_title", earlier, width=80)[0].startswith(
         " ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ MANUAL "
     )
 
 
-def test_by_hand_the_verdict_comes_first_where_there_is_little_room() -> None:
+def test_manual_run_verdict_comes_first_on_a_small_terminal() -> None:
     view = replace(incidents_at(sides=("broken",)), by_hand=("broken",))
     assert text_of("incident_title", view, width=80)[0].startswith(" ╱╱ 02 stale-lock-holder │ broken FAIL 10 │ ")
     assert "│ MANUAL │ broken FAIL 10" in text_of("incident_title", view, width=200)[0]
 
 
-def test_a_verdict_of_other_settings_has_a_star() -> None:
+def test_verdict_with_changed_settings_has_a_star() -> None:
     run = OVER.runs["broken"]
     turned = replace(OVER, runs={"broken": replace(run, toggles=run.toggles | {"fencing": "on"})})
     assert "broken* FAIL 10" in text_of("incident_title", turned, width=120)[0]

@@ -1,4 +1,4 @@
-"""Red is harm that the toggles made: what the fault did on both sides, and what was dealt with, have other signs."""
+"""Glyphs and styles that distinguish violations from expected effects of the fault."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical
 
 
 def _with(run: RunView, *cells: int, **more: object) -> RunView:
-    """One row: published too often, and dropped."""
+    """Build a run with one row that was published too often and dropped."""
     assert run.opened is not None
     columns = (
         Column(title="published", of="ledger:published", bad="> 1"),
@@ -24,16 +24,16 @@ def _with(run: RunView, *cells: int, **more: object) -> RunView:
     return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=(Cell(2, 0),), **more)
 
 
-def test_harm_on_one_side_is_red() -> None:
+def test_bad_value_on_one_side_is_red() -> None:
     assert sign_and_style(_with(BROKEN, 2), "event", 0) == ("✖", "bad")
 
 
-def test_harm_on_both_sides_is_the_faults() -> None:
+def test_bad_value_on_both_sides_is_a_fault_effect() -> None:
     struck = _with(BROKEN, 2, struck=frozenset({("event", 0), ("", 0)}))
     assert sign_and_style(struck, "event", 0) == counter_sign_and_style(struck, 0) == ("▒", "warn")
 
 
-def test_no_red_stands_on_a_side_that_passed() -> None:
+def test_passing_run_has_no_red_values() -> None:
     assert sign_and_style(_with(CANONICAL, 2), "event", 0) == ("▒", "warn")
     dealt_with = _with(CANONICAL, 2, 1)
     assert sign_and_style(dealt_with, "event", 0) == ("✓", "good")
@@ -41,7 +41,7 @@ def test_no_red_stands_on_a_side_that_passed() -> None:
     assert not is_fault_handled(dealt_with, "event", 1)
 
 
-def test_too_few_records_are_no_harm_while_more_of_them_come() -> None:
+def test_low_count_is_not_bad_during_the_run() -> None:
     charged = Column(title="charges", of="ledger:charged", bad="< 45")
     over = _with(BROKEN, 2)
     assert over.opened is not None

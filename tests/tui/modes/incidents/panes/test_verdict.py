@@ -1,4 +1,4 @@
-"""The verdict with its violations and figures, each of them whole."""
+"""The verdict pane: violations, conditions and metrics."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.tui.builders import with_fields
 from tests.tui.modes.incidents.panes.test_panes import OVER, UIS, VIEWS, text_of
 
 
-def test_the_verdict_comes_with_its_records_and_its_coverage() -> None:
+def test_verdict_shows_records_and_coverage() -> None:
     lines = text_of("findings", OVER, with_fields(UIS["run"], finding=1))
     assert lines[0].startswith(" broken FAIL  10 violations   10 × duplicate charge")
     assert sum(line.startswith(" ✓ ") for line in lines) == 2
@@ -17,7 +17,7 @@ def test_the_verdict_comes_with_its_records_and_its_coverage() -> None:
     assert "! payd ended with 1" in "\n".join(text_of("findings", VIEWS["error"]))
 
 
-def test_of_the_figures_of_a_verdict_there_are_whole_ones_only() -> None:
+def test_metrics_are_complete_or_omitted() -> None:
     whole = text_of("findings", OVER)[0]
     for width in range(60, len(whole) + 2):
         cut = text_of("findings", OVER, width=width)[0]
@@ -25,7 +25,7 @@ def test_of_the_figures_of_a_verdict_there_are_whole_ones_only() -> None:
         assert cut == whole or whole[len(cut) :].startswith("   ")
 
 
-def test_of_what_was_violated_there_are_whole_names_only_and_the_others_are_counted() -> None:
+def test_rule_names_are_complete_or_counted() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
     violations = replace(run.outcome.violations, by_rule={"removed_alive": 2, "lost_write": 67})
@@ -38,7 +38,7 @@ def test_of_what_was_violated_there_are_whole_names_only_and_the_others_are_coun
     assert heads[30].endswith("violations")
 
 
-def test_large_numbers_are_written_as_in_the_verdict_beside_them() -> None:
+def test_large_numbers_match_the_verdict_format() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
     outcome = replace(
@@ -51,12 +51,12 @@ def test_large_numbers_are_written_as_in_the_verdict_beside_them() -> None:
     )
 
 
-def test_before_there_is_a_verdict_it_says_whole_where_that_comes_from() -> None:
+def test_placeholder_before_the_verdict_is_complete() -> None:
     told = text_of("findings", VIEWS["going"], width=54, height=4)
     assert " ".join(" ".join(told).split()).endswith("the verdict is computed from the records after the run")
 
 
-def test_what_made_it_a_trial_is_whole_and_counted_where_there_is_no_room_for_all() -> None:
+def test_conditions_are_complete_or_counted() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
     long = "a node that really died was suspected by all others within four seconds"
@@ -75,7 +75,7 @@ def test_what_made_it_a_trial_is_whole_and_counted_where_there_is_no_room_for_al
     assert [line.split()[0] for line in text_of("findings", view, width=60, height=5)[1:]] == ["✓", "✓", "✗", "within"]
 
 
-def test_violations_are_whole_in_a_narrow_pane() -> None:
+def test_violations_wrap_in_a_narrow_pane() -> None:
     run = OVER.runs["broken"]
     assert run.outcome is not None
     long = "order-937: america confirmed it, and the warehouse has no unit left for it"
