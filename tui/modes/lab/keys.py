@@ -16,7 +16,7 @@ SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 _FOOTER_GROUPS = (
     {
         "cut": 1,
-        "isolate": 6,
+        "isolate": 5,
         "pause": 2,
         "crash": 2,
         "degrade": 5,
@@ -26,7 +26,7 @@ _FOOTER_GROUPS = (
         "transfer": 9,
         "rumour": 9,
     },
-    {"undo": 3, "heal": 5, "heal-all": 2, "freeze": 4},
+    {"undo": 3, "heal": 6, "heal-all": 2, "freeze": 4},
     {"play": 1, "chapter-on": 2, "line-back": 2, "second-back": 4, "slower": 5},
     {"mark": 6, "inspect": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
 )
@@ -112,7 +112,7 @@ ACTIONS = (
         group="break",
         label="Disk",
         who="operator",
-        about="Make the target's disk slow, hang or fail. Press k twice to move up a row instead.",
+        about="Make the target's disk slow, hang or fail. In this menu, k cancels and moves up one row, as in vi.",
         keywords="inject a disk fault",
         risk="reversible",
     ),
@@ -285,7 +285,7 @@ ACTIONS = (
         shown="space",
         group="target",
         label="Mark",
-        about="Mark or unmark the selected node. Faults target the marked nodes, or the selected node if none is marked.",
+        about="Mark or unmark the selected node. Faults target the marked nodes, or else the selected node.",
         keywords="target several nodes",
     ),
     Action(
@@ -552,7 +552,7 @@ ACTIONS = (
 
 
 class Choice(msgspec.Struct, frozen=True):
-    """One line of a menu: its key, what it is called, and the command line it fills in."""
+    """A menu entry: its key, its label, and the command template that it puts on the command line."""
 
     key: str
     label: str

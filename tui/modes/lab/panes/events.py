@@ -1,7 +1,4 @@
-"""The event pane: what happened, newest at the bottom, alike lines as one.
-
-Law 1: while it follows, the newest line is shown; with a line chosen, it stands still.
-"""
+"""The EVENTS pane: the log, newest at the bottom, with similar events grouped."""
 
 from __future__ import annotations
 
@@ -9,8 +6,10 @@ from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.folding import CROWD_LEAST, Folded
 from tui.modes.lab.panes.log_lines import chosen, shown
 from tui.state import Row, UiState
-from tui.widgets.drawing.spans import clip, clock, fit, whole_clauses, window_around
+from tui.widgets.drawing.spans import clip, clock, fit, whole_clauses, width_of, window_around, wrapped
 
+# With less room than this for the text, an event is truncated instead of wrapped.
+WRAP_CELLS_MIN = 30
 # The style of each kind of line, here and in the journal.
 KIND_STYLES = {
     "LEADER": "leader",
@@ -44,22 +43,26 @@ KIND_STYLES = {
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """As many lines as fit, of those that contain the filter, the chosen one among them."""
+    """Return the events that match the filter, around the selected one."""
     lines = shown(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero = view.lab.at_us if view.lab else 0
     who_cells = 7 if len(view.nodes) >= CROWD_LEAST else 6
     here = chosen(lines, ui)
-    return [
-        _line(lines[place], zero, width, who_cells, marked=place == here and not ui.follow)
+    entries = {
+        place: _entry(lines[place], zero, width, who_cells, marked=place == here and not ui.follow)
         for place in window_around(len(lines), here, height)
-    ]
+    }
+    # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.
+    while len(entries) > 1 and sum(map(len, entries.values())) > height:
+        del entries[max(entries, key=lambda place: abs(place - here))]
+    return [row for entry in entries.values() for row in entry][:height]
 
 
-def _line(line: Folded, zero_us: int, width: int, who_cells: int, *, marked: bool) -> Row:
-    """One row: when it began, who says it, what; how often stays in sight even where the text is cut."""
-    # Votes and gaps matter by the hundredth: a clock of tenths would show an election as one moment.
+def _entry(line: Folded, zero_us: int, width: int, who_cells: int, *, marked: bool) -> list[Row]:
+    """Draw an event's time, node, kind and text in one or two rows. The repeat count is always visible."""
+    # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
     over = "+cursor" if marked else ""
     head: Row = (
@@ -69,5 +72,11 @@ def _line(line: Folded, zero_us: int, width: int, who_cells: int, *, marked: boo
         (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "") + over),
     )
     style = "cursor" if marked else "dim" if line.kind in ("VOTE", "START") else ""
-    room = max(0, width - sum(len(text) for text, _ in head) - len(line.tail))
-    return clip((*head, *clip(((whole_clauses(line.text, room), style),), room), (line.tail, "accent")), width)
+    indent = width_of(head)
+    room = max(0, width - indent - len(line.tail))
+    tail = (line.tail, "accent")
+    if len(line.text) > room >= WRAP_CELLS_MIN:
+        first, *rest = wrapped(line.text, room, style, lines_max=2)
+        if rest:
+            return [(*head, first[1]), ((" " * indent, ""), rest[0][1], tail)]
+    return [clip((*head, *clip(((whole_clauses(line.text, room), style),), room), tail), width)]

@@ -1,8 +1,4 @@
-"""The faults in force, each with its targets, its age, the time it has left and how it ends; then those of the past.
-
-Law 1: every fault is a lease: a row, a number, an end. Nothing in force is left out without saying how many are hidden.
-Law 2: `ui.of(LabState).fault` is the number of the chosen fault; 0, or one that is over, means the newest (`chosen` resolves it for the keys).
-"""
+"""The FAULTS pane: active faults with their remaining time, age and author, followed by past faults."""
 
 from __future__ import annotations
 
@@ -32,7 +28,7 @@ KINDS = {
 }
 BAR_CELLS = 12
 DETAIL_ROWS_MAX = 3
-PAST_TAIL_CELLS = 36  # ends of one width begin in one column
+PAST_TAIL_CELLS = 36  # aligns the text that says how each fault ended
 INVITATION: Row = (
     ("Inject one: ", "dim"),
     *(("p", "key"), (" partition, ", "dim"), ("g", "key"), (" pause, ", "dim"), ("x", "key"), (" crash.", "dim")),
@@ -40,7 +36,7 @@ INVITATION: Row = (
 
 
 def chosen(view: ClusterView, ui: UiState) -> int:
-    """The number of the fault that the keys act upon; 0 when none is in force."""
+    """Return the id of the selected fault, else of the newest active fault, else 0."""
     state = ui.of(LabState)
     if state.fault in view.faults:
         return state.fault
@@ -48,7 +44,7 @@ def chosen(view: ClusterView, ui: UiState) -> int:
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """In force, newest first, the chosen one with its details; then the past, newest first, as far as there is room."""
+    """Return the active faults with details of the selected one, then the past faults that fit, newest first."""
     drawn: list[Row] = [_heading(view)]
     if not view.faults and not ui.observer:
         drawn.append(INVITATION)
@@ -87,7 +83,7 @@ def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width:
         ((f"{duration(left)} left" if fault.until_us else "until healed").ljust(13), "" if fault.until_us else "warn")
     )
     right.append((f"{duration(lab_us(view, view.now_us) - lab_us(view, fault.at_us))} old".ljust(12), "dim"))
-    right.append((fault.by[:10], "dim"))
+    right.append((f"by {fault.by[:10]}" if fault.by else "", "dim"))
     spans: list[Span] = [
         ("▸" if picked else " ", "cursor"),
         (f"#{fault.id:<4}", "key"),
@@ -105,7 +101,7 @@ def _command_text(fault: FaultBegan, room: int) -> str:
 
 
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
-    """What the chosen fault is, whom it touches, who asked for it and how it ends."""
+    """Describe the selected fault: its targets, the command as entered, and how it ends."""
     fault = view.faults[number].fault
     asked = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
     whom = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
@@ -136,7 +132,7 @@ def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Ro
     zero = view.lab.at_us if view.lab is not None else 0
     tail = f"{past.why} at {clock(past.ended_us, zero)} after {duration(past.ended_us - fault.at_us)}"
     residue = f", {past.residue}" if past.residue else ""
-    # How it ended is read first; the text of the fault gives way, as its number leads to the whole of it.
+    # Truncate the command rather than the outcome: the fault id leads to the full command.
     room = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
     text = _command_text(fault, room)
     sign = plain if ui.ascii else shape

@@ -1,8 +1,8 @@
-"""The infection wave of one rumour: a row per gossip round, a column per node, against the curve to be expected.
+"""The GOSSIP pane: the spread of one rumor, with a row per round and a column per node, against the expected curve.
 
-Law 1: a round is an interval of gossip counted from the rumour's birth; who told whom is what the learner itself reported.
-Law 2: `ui.of(LabState).rumour` picks the rumour, 0 is the newest.
-Law 3: a node that could not hear in a round (paused, dead, cut off) is drawn so, never as one that was merely not told yet.
+Invariants:
+- Rounds are gossip intervals counted from the start of the rumor. Each receiver reports its own sender.
+- A node that was paused, down or partitioned in a round is drawn as such, not as merely uninformed.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ CELLS = {
 WORDS = {"new": "received", "knows": "has it", "not": "not yet", "cut": "partitioned", "dead": "down"}
 # From this width, the summary has room for the comparison with push-only gossip.
 PUSH_ONLY_WIDTH_MIN = 105
-# Of several nodes that share a column, the one that is behind decides: nothing is drawn as known that is not.
+# A column shared by several nodes shows the least informed one.
 STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
 
 
 class Wave(NamedTuple):
-    """One rumour, read: `learned` maps node -> (round, teller)."""
+    """The spread of one rumor. `learned` maps each informed node to (round, sender)."""
 
     rumour: Rumour
     interval_us: Micros
@@ -47,12 +47,12 @@ class Wave(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The pane; without any rumour, how to start one and what to expect of it."""
+    """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
         return fit(_invitation(view, ui, width), width, height, ascii=ui.ascii)
     wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
     nodes = by_side(view, view.nodes)
-    # Wide columns are pleasant; who told whom is worth more.
+    # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
     found = columns(view, nodes, max(4, width - LEAD - tail))
     head = [_title(view, ui, wave, width)] if height >= 5 else []
@@ -97,13 +97,13 @@ def wave_of_rumour(view: ClusterView, rumour: Rumour) -> Wave:
 
 
 def _rounds(wave: Wave, room: int) -> list[int]:
-    """The rounds to draw: those with news, then the present one; what is left out is a stretch in which nobody learned anything."""
+    """Return the rounds to draw: those that reached a new node, then the current one."""
     newest = max((number for number, _ in wave.learned.values()), default=0)
     after = [newest + 1] if wave.last_round > newest else []
     after += [wave.last_round] if wave.last_round > newest + 1 else []
     if newest + 1 + len(after) <= room:
         return [*range(newest + 1), *after]
-    # A node may learn after days: what is drawn goes by who learned, never by how many rounds have passed.
+    # A node may receive the rumor days later, so never iterate over all elapsed rounds.
     kept = sorted({number for number, _ in wave.learned.values()} | {*after[-1:]})
     return kept[-room:] if room > 0 else []
 
@@ -163,7 +163,7 @@ def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micr
 
 
 def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: int, know: int, room: int) -> list[Span]:
-    """A bar of who knows with the expected number marked on it, then who told whom."""
+    """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
     if room < 8 or view.lab is None:
         return []
     nodes = len(view.nodes)
@@ -174,24 +174,24 @@ def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: in
     mark = min(cells - 1, round(wanted / nodes * cells))
     style = "good" if know >= int(wanted) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]
-    spans.append(
-        ("|" if ui.ascii else "┆", "axis")
-    )  # also over the bar: who is ahead of the curve wants to see by how much
+    # The mark is drawn over the bar too, to show how far the spread is ahead of the curve.
+    spans.append(("|" if ui.ascii else "┆", "axis"))
     spans.append((text[mark + 1 :], style))
     if room - cells >= 12:
-        spans.append(("  " + _who_told_whom(wave, number), "dim"))
+        spans.append(("  " + _transfers(wave, number, room - cells - 4), "dim"))
     return spans
 
 
-def _who_told_whom(wave: Wave, number: int) -> str:
-    """Who told whom in this round: `n3→n1 n2, n5→n6`."""
+def _transfers(wave: Wave, number: int, room: int) -> str:
+    """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that exceeds `room`."""
     told: dict[NodeId, list[NodeId]] = {}
     for learner, (learnt, teller) in wave.learned.items():
         if learnt == number and learner != wave.rumour.origin:
             told.setdefault(teller, []).append(learner)
     if not told:
         return f"starts at {wave.rumour.origin}" if number == 0 else "no new nodes"
-    return ", ".join(f"{teller}→{' '.join(learners)}" for teller, learners in told.items())
+    text = ", ".join(f"{teller}→{' '.join(learners)}" for teller, learners in told.items())
+    return text if len(text) <= room else f"+{count(sum(map(len, told.values())), 'node')}"
 
 
 def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
@@ -223,7 +223,7 @@ def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
 
 
 def _reasons_not_told(view: ClusterView, wave: Wave, missing: list[NodeId]) -> str:
-    """Why the rest does not know."""
+    """List the uninformed nodes, grouped by reason."""
     groups: dict[str, list[NodeId]] = {}
     origin = view.nodes.get(wave.rumour.origin)
     for name in missing:

@@ -1,11 +1,13 @@
-"""Curves, the faults in force, and the judges' lights.
+"""The METRICS pane: sparklines, active faults and check results.
 
-Law 1: a curve's last cell is now; every curve of the pane covers the same time.
-Law 2: a red light stands before green ones, with its evidence; lost writes before all others, since a customer would notice them.
+Invariants:
+- All sparklines cover the same period, and end at the current time.
+- Violated checks come before passing ones, and lost writes come first.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 
 from cluster.commands import display_command
@@ -21,16 +23,16 @@ from tui.widgets.drawing.spans import clip, count, duration, fit, packed, wrappe
 
 LABEL_CELLS = 9
 VALUE_CELLS = 7
-# So many curves stay when many faults are in force; the last ones go first.
+# The number of sparklines kept when faults need the room. The last ones are dropped first.
 CURVES_MIN = 4
-# A fault's end is near: say it louder.
+# A fault that expires within this time is highlighted.
 SOON_US = 3_000_000
 _NOTICED_BY_CLIENTS = ("acked", "linearizable")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Curves first, then faults, then lights: red ones always."""
-    lights = _lights(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
+    """Return the sparklines, the active faults and the check results."""
+    lights = _check_rows(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
     faults = _faults(view, ui, width, max(2, height - CURVES_MIN - len(lights)))
     curves = _curves(view, ui, width)[: max(CURVES_MIN, height - len(faults) - len(lights))]
     blank: list[Row] = [()] if height - len(curves) - len(faults) - len(lights) >= 2 else []
@@ -74,7 +76,7 @@ def _curve(
 
 
 def _leader_curve(view: ClusterView, ui: UiState, series: Sequence[Sample], room: int) -> Row:
-    """The leader ribbon: a line while somebody leads, gaps while nobody does."""
+    """Draw a line that is solid while the cluster has a leader and broken while it has none."""
     there, gone = ("=", " ") if ui.ascii else ("━", "╍")
     text = "".join(there if sample.has_leader else gone for sample in series)
     reign = next((r for r in reversed(view.reigns) if not r.ended_us), None)
@@ -112,6 +114,8 @@ def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
     if its.until_us and len(number + text + ends) + 1 > width:
         ends = duration(left)
     room = max(8, width - len(number) - len(ends) - 1)
+    if its.until_us and len(text) > room:
+        text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
     text = text if len(text) <= room else text[: room - 1] + "…"
     return (
         (number, "dim"),
@@ -120,10 +124,10 @@ def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
     )
 
 
-def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
-    """Every red and unknown light with its evidence, the first in two rows while there is room; then the green ones."""
+def _check_rows(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
+    """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
     marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
-    noted = [light for state in marks for light in _by_weight(view.lights.values()) if light.state == state]
+    noted = [light for state in marks for light in _client_visible_first(view.lights.values()) if light.state == state]
     if not noted:
         return _passing_checks(view, ui, width, max(1, room)) or [((" not checked yet", "dim"),)]
     spare = max(0, room - len(noted))
@@ -136,22 +140,22 @@ def _lights(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
         told = f"{status}: {describe_check(light)}"
         rows_max = 2 if spare > 0 or not place else 1
         if rows_max == 1 and len(told) > width - 4:
-            told = status  # the beginning of its evidence says nothing
+            told = status  # truncated evidence is not useful
         rows = wrapped(told, width - 1, style, f" {mark} ", style, lines_max=rows_max)
         spare -= len(rows) - 1
         lines += rows
     return [*lines, *_passing_checks(view, ui, width, room - len(lines))]
 
 
-def _by_weight(lights: Iterable[LightChanged]) -> list[LightChanged]:
-    """What clients notice first, then the rules of Raft as they were told."""
+def _client_visible_first(lights: Iterable[LightChanged]) -> list[LightChanged]:
+    """Sort client-visible checks first, and keep the others in reported order."""
     return sorted(
         lights, key=lambda light: _NOTICED_BY_CLIENTS.index(light.light) if light.light in _NOTICED_BY_CLIENTS else 9
     )
 
 
 def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
-    """Return the number of passing checks, as in the pulse line, and what they consist of if all of that fits in `room` rows."""
+    """Return the number of passing checks, with a breakdown if it fits in `room` rows."""
     passing = {light.light for light in view.lights.values() if light.state == "ok"}
     if not passing or room < 1:
         return []

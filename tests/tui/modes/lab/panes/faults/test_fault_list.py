@@ -23,7 +23,7 @@ def test_the_newest_comes_first_and_is_chosen() -> None:
 def test_each_says_what_how_long_and_who() -> None:
     rows = fault_list.rows(sample.mock_up(), UiState(), 118, 20)
     assert "partition n1,n2,n3,n5,n6,n7,n8 | n4,n9,n10,n11,n12" in line_with(rows, "#17")
-    assert "41.0 s left  3.1 s old   you" in line_with(rows, "#17")
+    assert "41.0 s left  3.1 s old   by you" in line_with(rows, "#17")
     assert "until healed" in line_with(rows, "#19")
 
 
