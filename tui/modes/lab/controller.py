@@ -1,8 +1,9 @@
-"""The keys of a lab: a command at once, a question first, or another node under the cursor.
+"""Key handling for the lab mode: commands, confirmations, prompts and selection.
 
-Law 1: nothing on the screen claims what was only asked: a command goes to the session, and the view changes when an event says so.
-Law 2: safety is by blast radius: what would lose the quorum or data is confirmed, with its computed consequence; all else acts at once.
-Law 3: an error of the person at the keyboard is one line on the screen.
+Invariants:
+- The view changes only in response to events, never because a command was sent.
+- A command that would lose the quorum or data needs confirmation. All others are sent at once.
+- A usage error is shown as one line on the screen.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ class LabController(Controller):
         super().__init__(context)
         store = context.store
         dashboard = context.dashboard
-        self._last = ""  # what `.` gives once more
+        self._last = ""  # the command that `.` repeats
         self._pause = PauseQuestion(store, "pause", self.ask)
         self._line = CommandLine(
             store,
@@ -98,7 +99,7 @@ class LabController(Controller):
     def _roster(self) -> Roster:
         return roster_of(self._store.view)
 
-    # ---- deeds ------------------------------------------------------------------------------------------------------
+    # ---- actions ----------------------------------------------------------------------------------------------------
 
     def do(self, action: Action, key: str = "") -> None:
         if action.who == "replay":
@@ -126,7 +127,7 @@ class LabController(Controller):
             self._dashboard.open("inspect")
 
     def _operate(self, action: Action) -> None:
-        """One action that asks something of the cluster."""
+        """Run an operator action."""
         ui = self._store.ui
         view = self._store.view
         hit = ",".join(targets(view, ui))
@@ -163,7 +164,7 @@ class LabController(Controller):
         self._dashboard.say("armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm")
 
     def move(self, by: int) -> None:
-        """The cursor of the nodes, of the faults, or of the lines of the log."""
+        """Move the selection in the focused list: nodes, faults or log lines."""
         listed = self._faults_in_order()
         if self._dashboard.pane() in LOG_PANES:
             self._choose_line(by)
@@ -174,7 +175,7 @@ class LabController(Controller):
             self._store.act(CursorMoved(by, self._nodes_in_order()))
 
     def scroll(self, lines: int) -> None:
-        """So many lines back (negative: on); the log is what is scrolled wherever nothing else can be."""
+        """Scroll back by `lines` (forward if negative). Screens with no other scrollable pane scroll the log."""
         if self._dashboard.pane() in LOG_PANES or self._store.ui.screen in LOG_SCREENS:
             self._choose_line(-lines)
         else:
@@ -275,7 +276,7 @@ class LabController(Controller):
     # ---- commands ---------------------------------------------------------------------------------------------------
 
     def ask(self, text: str) -> None:
-        """Give one command: at once, or after a confirmation (law 2)."""
+        """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         try:
             asked = weighed(text, self._roster)
         except UsageError as error:
@@ -290,11 +291,11 @@ class LabController(Controller):
             self.send(text)
 
     def send(self, text: str) -> None:
-        """Give a command that needs no more questions."""
+        """Send a command without confirmation."""
         self._last = text
         self._dashboard.submit(text)
 
-    # ---- questions --------------------------------------------------------------------------------------------------
+    # ---- prompts ----------------------------------------------------------------------------------------------------
 
     def _propose_cut(self) -> None:
         try:
@@ -316,20 +317,19 @@ class LabController(Controller):
         choice = choice_for(prompt.verb, key)
         if choice is not None:
             self._line.open(choice.text.format(T=prompt.value))
-        elif (prompt.verb, key) == ("disk", "k"):  # hands that know vi meant the node above
+        elif (prompt.verb, key) == ("disk", "k"):  # vi users press k to move up
             self._store.act(r.PromptClosed())
             self.move(-1)
 
     def open_command_line(self, text: str = "") -> None:
-        """The line of commands."""
         self._line.open(text)
 
     def _offers(self, text: str) -> list[str]:
-        """Nothing for whoever only looks: what the screen does itself the line knows."""
+        """Return completions for cluster commands. Observers get none; `CommandLine` adds display commands."""
         return complete(text, self._roster) if not self._store.ui.observer else []
 
     def _explained(self, text: str) -> tuple[PreviewLine, ...]:
-        """What could stand next, and what would come of the line as it stands."""
+        """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
             return hints("  ".join(OWN_WORDS))
         roster = self._roster
@@ -347,7 +347,11 @@ class LabController(Controller):
 
 
 class CheckedCommand(NamedTuple):
-    """A command as it is to be given, and what has to be confirmed first ("" for nothing); `typed`: what must be written out for it."""
+    """A validated command.
+
+    `sentence` is the consequence to confirm, and `typed` is the text that the user must type to confirm it. Both are ""
+    if not required.
+    """
 
     text: str
     danger: str
@@ -356,13 +360,13 @@ class CheckedCommand(NamedTuple):
 
 
 def weighed(text: str, roster: Roster) -> CheckedCommand:
-    """Raises `UsageError`."""
+    """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
     command = parse(text)
     danger = BY_NAME[command.verb].danger
     sentence = consequence(command, roster)
     if sentence is None:
         return CheckedCommand(text, danger)
-    # Whom the question names is struck, whoever leads when it is answered.
+    # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
     meant = command if command.drawn else command.resolved(roster)
     return CheckedCommand(
         text if meant == command else display_command(meant.canonical()), danger, sentence, _to_be_typed(meant)
@@ -370,7 +374,7 @@ def weighed(text: str, roster: Roster) -> CheckedCommand:
 
 
 def _to_be_typed(command: Command) -> str:
-    """Wiping wants the name written out; everything else a button."""
+    """Return the text that confirms a command: the node names for a wipe, otherwise ""."""
     return ",".join(command.targets) if isinstance(command, Wipe) else ""
 
 
@@ -379,7 +383,7 @@ def _last_word(text: str) -> str:
 
 
 def node_near(text: str, column: int, nodes: Container[NodeId]) -> NodeId:
-    """The node named nearest to a column of a row; "" when the row names none."""
+    """Return the node named nearest to `column` in a row of text, or ""."""
     named = [(abs(match.start() - column), match.group()) for match in re.finditer(r"\bn[1-9]\d*\b", text)]
     known = [pair for pair in named if pair[1] in nodes]
     return min(known)[1] if known else ""

@@ -14,7 +14,7 @@ from tui.widgets.drawing.spans import clock, text_of, window_around
 
 
 def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:
-    """An event's line, a fault as the command that repeats it, or all that is known of a node. "": there is nothing."""
+    """Return the selected event, fault command or node details, or "" if nothing is selected."""
     match pane:
         case "events" | "journal":
             lines = shown(view, ui)
@@ -26,7 +26,7 @@ def text_of_lab_row(pane: str, view: ClusterView, ui: UiState) -> str:
 
 
 def text_of_events(view: ClusterView, ui: UiState, height: int) -> str:
-    """As many lines as stand in a pane of that height."""
+    """Return up to `height` events around the selected one, one per line."""
     lines = shown(view, ui)
     return (
         "\n".join(_line(lines[place], view) for place in window_around(len(lines), chosen(lines, ui), height))

@@ -1,6 +1,6 @@
-"""The keys of a recording: run and pause, steps, seeks, speed.
+"""Replay controls: play, pause, step, seek, speed and search.
 
-Law 1: where a recording stands is the playback's to say; the store is told, and asks nothing.
+The playback owns the position. The store only receives updates from it.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from tui.state import StatusText
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 SECOND_US = 1_000_000
-SEARCHED_AT_ONCE_S = 0.04  # a key waits no longer for it
+SEARCHED_AT_ONCE_S = 0.04  # the longest that a search may delay a key press
 
 
 class Search(Protocol):
-    """Lines that are found little by little (`cluster.session.search`)."""
+    """An incremental search of a recording."""
 
     hits: Hits
 
@@ -30,7 +30,7 @@ class Search(Protocol):
 
 
 class Playback(Protocol):
-    """What a recording can do beyond a session (`cluster.session.playback`)."""
+    """The controls that a replay has in addition to those of a session."""
 
     @property
     def playing(self) -> bool: ...
@@ -50,29 +50,29 @@ class Playback(Protocol):
     def search(self, wanted: Callable[[LogLine], bool], /) -> Search: ...
     @property
     def position(self) -> Position:
-        """Where it stands, and among which chapters."""
+        """The current position and the chapters."""
 
     @property
     def told(self) -> str:
-        """The newest event that is part of the view, in words."""
+        """A description of the newest event in the view."""
 
 
 class PlaybackKeys:
-    """What the keys of a recording do to its playback."""
+    """Applies the replay keys to a `Playback`."""
 
     def __init__(self, store: Store, playback: Playback) -> None:
         self._store = store
         self._playback = playback
         self._search: Search | None = None
-        self._filter_searched = ""  # the filter that it is for
+        self._filter_searched = ""  # the filter that `_search` was started with
 
     @property
     def position(self) -> Position:
-        """Where the recording stands, with what the filter finds in all of it."""
+        """The playback position, with the filter's matches in the whole recording."""
         return replace(self._playback.position, hits=self._search.hits if self._search is not None else None)
 
     def do(self, name: str) -> None:
-        """One action of the group "recording"."""
+        """Run an action of the "recording" group."""
         playback = self._playback
         told = ""
         match name:
@@ -101,7 +101,7 @@ class PlaybackKeys:
         self._store.note(paused=not playback.playing, speed=playback.speed, last=StatusText(told))
 
     def to_line(self, at_us: int) -> None:
-        """To the moment of a line of the log."""
+        """Pause, and seek to the time of a log line."""
         lab = self._store.view.lab
         assert lab is not None, "a view with a log has a lab"
         self._playback.pause()
@@ -109,7 +109,7 @@ class PlaybackKeys:
         self._store.note(paused=True, last=StatusText())
 
     def _run_or_pause(self) -> None:
-        """At its end a recording begins again: there is nothing else that running could mean."""
+        """Toggle playback. At the end of the recording, restart from the beginning."""
         playback = self._playback
         if playback.playing:
             playback.pause()
@@ -119,7 +119,7 @@ class PlaybackKeys:
         playback.resume()
 
     def follow(self) -> bool:
-        """A few times a second: what a recording does between keys. Returns whether there is anything new to be seen."""
+        """Advance the search and pause at the end. Call this periodically; it returns whether to repaint."""
         plays = self._playback.playing
         self.rest_at_end()
         return self._continue_search() or plays
@@ -136,7 +136,7 @@ class PlaybackKeys:
         return True
 
     def rest_at_end(self) -> None:
-        """A recording that has run to its end stands there, with its last event told: the clock may come there first."""
+        """Pause at the end of the recording. Seek there too, because the clock can arrive before the last event."""
         playback = self._playback
         if playback.playing and playback.position_us >= playback.length_us:
             self._store.jump(playback.seek(playback.length_us))

@@ -85,7 +85,7 @@ def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
 
 
 def newest_own_fault(view: ClusterView, seat: str) -> FaultView | None:
-    """The fault that `undo` would end: the newest in force that this seat began."""
+    """Return the fault that `undo` would end: the newest active one that this client injected."""
     own = [fault for fault in view.faults.values() if not seat or fault.fault.by == seat]
     return max(own, key=lambda fault: fault.fault.id, default=None)
 

@@ -11,7 +11,7 @@ from tui.widgets.drawing.spans import count
 
 
 def lab_ends(view: ClusterView, ui: UiState, seat: str) -> bool:
-    """Whether this seat's leaving ends a lab that lives."""
+    """Return whether the running lab stops when this client detaches."""
     return (
         ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and ends_when_seat_leaves(view, seat)
     )

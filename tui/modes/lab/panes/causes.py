@@ -1,6 +1,6 @@
-"""Why one node does not hear, answer or store: the nearest cause that the supervisor or the node itself has reported.
+"""Explanations of why a node does not receive, respond or persist.
 
-Law 1: truth first (process, cut, disk and link faults), then what the nodes say; "" when nothing is known to be wrong.
+Injected faults take precedence over what nodes report. Each function returns "" if no cause is known.
 """
 
 from __future__ import annotations
@@ -13,15 +13,15 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import time_in_process_state
 from tui.widgets.drawing.spans import duration
 
-# A write this old says that the disk is the cause: a healthy one takes tens of microseconds to a few milliseconds.
+# A write pending this long indicates a disk problem. Healthy writes take a few milliseconds at most.
 DISK_BUSY_US: Micros = 50_000
 LOSS_WORTH_TELLING = 0.05
-# Fewer missing entries than this are simply on their way.
+# Up to this many missing entries count as in flight.
 CATCHING_UP = 50
 
 
 def process_cause(view: ClusterView, name: NodeId) -> str:
-    """Why the process itself does nothing."""
+    """Explain why a node's process is not running."""
     node = view.nodes.get(name)
     if node is None:
         return "unknown"
@@ -31,7 +31,7 @@ def process_cause(view: ClusterView, name: NodeId) -> str:
 
 
 def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
-    """Why nothing, or little, gets from `source` to `target` and back."""
+    """Explain why traffic between `source` and `target` is blocked or degraded."""
     there = links.get((source, target))
     back = links.get((target, source))
     if there is not None and there.cut:
@@ -54,7 +54,7 @@ def _link_trouble(link: LinkFault) -> str:
 
 
 def disk_cause(view: ClusterView, name: NodeId) -> str:
-    """Why the node stores slowly or not at all."""
+    """Explain why a node's writes are slow or failing."""
     for fault in view.plan.nodes:
         if fault.node == name and fault.disk != "ok":
             return (
@@ -70,7 +70,7 @@ def disk_cause(view: ClusterView, name: NodeId) -> str:
 
 
 def why_silent(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
-    """Why a follower is behind, as far as anyone knows; "" when it is not, or the entries are simply on their way."""
+    """Explain why a follower lags, or return "" if it is up to date or its entries are in flight."""
     known = (
         process_cause(view, peer.node)
         or link_cause(links, leader.node, peer.node)

@@ -1,8 +1,4 @@
-"""Whom a key would hit, and what a cut would leave: computed before anything is asked.
-
-Law 1: the target is what is marked, or else the cursor's node.
-Law 2: the proposed cut is the most instructive one: the leader in the minority, so that a majority elects another.
-"""
+"""The targets of a fault key, and previews of a command's effect."""
 
 from __future__ import annotations
 
@@ -20,14 +16,18 @@ NAMES_MAX = 12
 
 
 def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
-    """In reading order."""
+    """Return the marked nodes in numeric order, or the selected node if none is marked."""
     state = ui.of(LabState)
     marked = [node for node in state.marked if node in view.nodes]
     return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())
 
 
 def cut_text(ui: UiState, roster: Roster) -> str:
-    """`partition … | rest`: the marked nodes against the others, or the leader's minority. Raises `UsageError` when there is none."""
+    """Return a command that partitions the marked nodes from the rest.
+
+    Without marks, it partitions a minority that includes the leader, so that the majority holds an election. Raise
+    `UsageError` if the minority cannot be resolved.
+    """
     state = ui.of(LabState)
     if state.marked:
         side = tuple(sorted_by_number(state.marked))
@@ -37,10 +37,11 @@ def cut_text(ui: UiState, roster: Roster) -> str:
 
 
 def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
-    """What the line does not show by itself. Raises `UsageError`.
+    """Preview the effect of a command. Raise `UsageError` if it is invalid.
 
-    Of a cut one line per side that would be: its letter, its nodes, and whether it keeps a quorum; if chance decides, who may be drawn.
-    Of a rate all its digits: the `b` of `64kb/s` could be a bit or a byte."""
+    A partition lists each resulting side and whether it has a quorum, or the candidates for a random target. A throttle
+    shows its rate in bytes, because the `b` in `64kb/s` is ambiguous.
+    """
     command = parse(text)
     if isinstance(command, Throttle):
         return hints(f"limits each link to {command.bytes_per_s:,} bytes per second")

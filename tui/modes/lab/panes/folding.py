@@ -1,12 +1,12 @@
-"""Alike lines of the log as one: a minority that asks for votes every 150 ms must not push the cut off the screen.
+"""Grouping of similar log lines, so that repeated events do not push important ones off the screen.
 
-Law 1: alike lines differ only in who says them and in what was measured; of a measure the least and the greatest stay.
-Law 2: nothing is folded across a landmark (what the operator did, a new leader, a judge's word): what follows from it stands after it.
-Law 3: nothing is folded across its contrary (suspected and heard again), nor across a quiet of more than `QUIET_US`.
-Law 4: in a crowd the nodes spoken of are a measure too: twelve who suspect thirty each are a line, not three hundred.
-Law 5: a folded line stands where its first one stood, and no line is lost: `times` adds up to what was given.
-Law 6: lines stand in the order in which it happened: those of several processes are told some milliseconds apart. What is told much later
-       is news, and stays where it was told.
+Invariants:
+- Similar lines differ only in the reporting node and in measurements, which are shown as a range. In a large cluster,
+  they may also differ in the node that they are about.
+- No group spans a landmark (an operator action, a new leader, a check result), an opposite event (SUSPECT and CLEAR),
+  or a gap longer than `QUIET_US`.
+- A group takes the position of its first line. No line is lost: the `times` add up to the number of input lines.
+- Groups are ordered by event time, except that an event reported `LATE_US` or more late stays in arrival order.
 """
 
 from __future__ import annotations
@@ -21,9 +21,9 @@ from cluster.telemetry.view import LANDMARKS, LogLine
 from tui.widgets.drawing.spans import duration
 
 QUIET_US: Micros = 1_000_000
-LATE_US: Micros = 100_000  # what is told so late is news
-LONG_US: Micros = 1_000_000  # from here on it is worth saying for how long
-CROWD_LEAST = 16  # so many nodes are a crowd
+LATE_US: Micros = 100_000
+LONG_US: Micros = 1_000_000  # groups that span this long show their duration
+CROWD_LEAST = 16  # the minimum size of a large cluster
 _CONTRARY: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
@@ -37,7 +37,7 @@ _MEASURE_MARK = "\0"
 
 
 class Folded(NamedTuple):
-    """`times` alike lines, the first at `first_us` and the last at `last_us`; `nodes` in the order of their first word."""
+    """A group of `times` similar lines. `nodes` lists the reporting nodes in order of first appearance."""
 
     first_us: Micros
     last_us: Micros
@@ -49,13 +49,13 @@ class Folded(NamedTuple):
 
     @property
     def who(self) -> str:
-        """`n2`, or `n2+3` when three others say the same; "" for the lab itself. Six cells at most."""
+        """The reporters in at most six cells: `n2`, `n2+3` for n2 and three others, or "" for the lab itself."""
         others = len(self.nodes) - 1
         return f"{self.nodes[0]}+{others}" if others else self.nodes[0]
 
     @property
     def tail(self) -> str:
-        """` ×37, for 9.0 s`; "" for what each of `nodes` said just once."""
+        """The repeat count, such as ` ×37, for 9.0 s`, or "" if each node reported the event once."""
         if self.times == len(self.nodes):
             return ""
         span_us = self.last_us - self.first_us
@@ -63,7 +63,7 @@ class Folded(NamedTuple):
 
 
 class _Fold:
-    """A line that may still grow."""
+    """A group under construction."""
 
     def __init__(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
         self.first = self.last = line
@@ -99,13 +99,12 @@ class _Fold:
 
 
 def folded(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[Folded, ...]:
-    """The lines, oldest first, alike ones as one. `crowd`: there are `CROWD_LEAST` nodes or more (law 4)."""
+    """Group similar lines, oldest first. Set `crowd` for a cluster of at least `CROWD_LEAST` nodes."""
     return _folded(tuple(lines), crowd)
 
 
-@lru_cache(
-    maxsize=3
-)  # a frame that tells nothing new asks with the same log: hashing it costs a hundredth of folding it
+# Most frames have an unchanged log, and hashing it costs about 1% of folding it.
+@lru_cache(maxsize=3)
 def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[Folded, ...]:
     folds: list[_Fold] = []
     growing: dict[tuple[str, int, str], _Fold] = {}
@@ -122,11 +121,11 @@ def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[Folded, ...]:
         folds.append(_Fold(line, subject, measures))
         if line.kind not in LANDMARKS:
             growing[key] = folds[-1]
-    return tuple(_as_it_happened(fold.result() for fold in folds))
+    return tuple(_sort_by_event_time(fold.result() for fold in folds))
 
 
-def _as_it_happened(told: Iterable[Folded]) -> list[Folded]:
-    """Law 6."""
+def _sort_by_event_time(told: Iterable[Folded]) -> list[Folded]:
+    """Sort groups by event time, moving none by `LATE_US` or more."""
     ordered: list[Folded] = []
     for fold in told:
         place = len(ordered)

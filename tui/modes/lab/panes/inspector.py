@@ -1,7 +1,8 @@
-"""Everything known of one node (`ui.of(LabState).cursor`), the truth beside what it believes, and what the others believe of it.
+"""The details of the selected node: its actual state, its own view, and its peers' view of it.
 
-Law 1: a figure that its process can no longer renew is given with its age.
-Law 2: `ui.scroll` lines are scrolled past; nothing is left out for lack of room without saying so.
+Invariants:
+- Values from a node that has stopped reporting are shown with their age.
+- Rows that do not fit are counted, and can be scrolled to.
 """
 
 from __future__ import annotations
@@ -27,12 +28,12 @@ LABEL_CELLS = 11
 TWO_COLUMNS_FROM = 110
 GUTTER = 2
 EVENTS_MAX = 30
-# Own figures older than this are not of now.
+# A report older than this is shown with its age.
 STALE_US: Micros = 1_000_000
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Facts and events on the left, the table of peers on the right; one below the other when narrow."""
+    """Return the node's details and the peer table, side by side or stacked, followed by its events."""
     state = ui.of(LabState)
     node = view.nodes.get(state.cursor)
     if node is None:
@@ -42,7 +43,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         half = (width - GUTTER) // 2
         left = [*_facts(view, node, half), ((" ", ""),), *_faults(view, node, half)]
         right = _peers(view, ui, node)
-        if len(right) <= len(left):  # below both there is room for whole events
+        if len(right) <= len(left):  # the events can use the full width
             lines = [*_beside(left, right, half), *_events_of_node(view, node, width)]
         else:
             lines = _beside([*left, *_events_of_node(view, node, half)], right, half)
@@ -128,7 +129,7 @@ def _process_facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
 
 
 def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[str, str]:
-    """What it believes of itself, and whether that is so."""
+    """Describe the role that the node reports and whether it is stale. Return the text and its style."""
     if state.role == "observer":
         return "observer (gossip only)", ""
     leader = present_leader(view)
@@ -143,10 +144,8 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
     follows = f"follows {state.leader}" if state.leader else "no known leader"
     behind = leader is not None and leader.term > state.term
     late = f". Stale: {leader.node} is the leader in term {leader.term}" if behind and leader is not None else ""
-    return (
-        f"{'pre-candidate' if state.role == 'precandidate' else state.role} in term {state.term}, {follows}, {vote}{late}",
-        "warn" if late or not state.leader else "",
-    )
+    role = "pre-candidate" if state.role == "precandidate" else state.role
+    return f"{role} in term {state.term}, {follows}, {vote}{late}", "warn" if late or not state.leader else ""
 
 
 def _log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
@@ -193,7 +192,7 @@ def _traffic(state: NodeState) -> str:
 
 
 def _faults(view: ClusterView, node: NodeView, width: int) -> list[Row]:
-    """The faults in force that touch it."""
+    """Return the active faults that target the node."""
     lines: list[Row] = []
     for number, active in sorted(view.faults.items(), reverse=True):
         if node.node in active.fault.targets:
@@ -202,11 +201,11 @@ def _faults(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     return lines
 
 
-# ---- the others ---------------------------------------------------------------------------------------------------
+# ---- peers --------------------------------------------------------------------------------------------------------
 
 
 def _peers(view: ClusterView, ui: UiState, node: NodeView) -> list[Row]:
-    """Per peer: its φ about this node, this node's φ about it, silence left until conviction, round trip, drops."""
+    """Return the peer table: φ in both directions, time until suspicion, round-trip time and dropped messages."""
     own = {belief.node: belief for belief in node.state.beliefs} if node.state is not None else {}
     rtt = dict(node.state.rtt) if node.state is not None else {}
     dropped = dict(node.state.dropped) if node.state is not None else {}
@@ -256,7 +255,7 @@ def _mentions(line: LogLine, name: str) -> bool:
 
 
 def _events_of_node(view: ClusterView, node: NodeView, width: int) -> list[Row]:
-    """Return the node's own events and those that name it, newest first. Similar events, such as suspicions, share a row."""
+    """Return the node's own events and those that name it, newest first. Similar events share a row."""
     zero = view.lab.at_us if view.lab is not None else 0
     lines: list[Row] = [(("events, newest first", "axis"),)]
     related = folded(line for line in view.log if line.node == node.node or _mentions(line, node.node))

@@ -1,8 +1,4 @@
-"""The lab's log as its lists show it: filtered, alike lines as one, and the line that is chosen.
-
-Law 1: words of the filter must all occur, in any order and any case, in time, node, kind or text.
-Law 2: a line is known by when it began: the choice stays with it, whatever is told meanwhile.
-"""
+"""Filtering and selection of log lines, shared by the EVENTS and JOURNAL panes."""
 
 from __future__ import annotations
 
@@ -16,30 +12,31 @@ from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import clock
 
-# When a line began, and which it is of those that began then.
+# (start time, index among the lines with that time). A key stays valid while new events arrive.
 Key = tuple[Micros, int]
 
 
 def shown(view: ClusterView, ui: UiState) -> tuple[Folded, ...]:
-    """All lines that the filter lets through, oldest first."""
+    """Return the grouped lines that match the filter, oldest first."""
     wanted = line_filter(view, ui)
     return folded(view.log if not ui.filter.split() else filter(wanted, view.log), crowd=len(view.nodes) >= CROWD_LEAST)
 
 
 def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
-    """Whether the filter lets a line through."""
+    """Return a predicate that matches lines containing every filter word, in any order and case."""
     words = ui.filter.lower().split()
     zero_us = view.lab.at_us if view.lab is not None else 0
 
     def wanted(line: LogLine) -> bool:
-        text = f"{clock(line.at_us, zero_us)} {line.node} {line.kind} {display_tag(line.kind)} {line.text} #{line.fault}".lower()
+        tags = f"{line.kind} {display_tag(line.kind)}"
+        text = f"{clock(line.at_us, zero_us)} {line.node} {tags} {line.text} #{line.fault}".lower()
         return all(word in text for word in words)
 
     return wanted
 
 
 def line_keys(lines: Sequence[Folded]) -> list[Key]:
-    """What each line is known by."""
+    """Return the `Key` of each line."""
     met = Counter[Micros]()
     keys = []
     for line in lines:
@@ -49,7 +46,7 @@ def line_keys(lines: Sequence[Folded]) -> list[Key]:
 
 
 def chosen(lines: Sequence[Folded], ui: UiState) -> int:
-    """The place of the chosen line: the newest while the list follows; the next older one where it is not there any more."""
+    """Return the index of the selected line: the newest while following, or the next older one if it is gone."""
     state = ui.of(LabState)
     if ui.follow or not lines:
         return len(lines) - 1
@@ -60,6 +57,6 @@ def chosen(lines: Sequence[Folded], ui: UiState) -> int:
 
 
 def line_moved_to(lines: Sequence[Folded], ui: UiState, by: int) -> Key | None:
-    """The line `by` places on; None: behind the newest, where the list follows again. From there the newest comes first."""
+    """Return the key of the line `by` places further, or None past the newest line, where following resumes."""
     place = (len(lines) if ui.follow else chosen(lines, ui)) + by
     return line_keys(lines)[max(0, place)] if place < len(lines) else None

@@ -1,8 +1,6 @@
-"""One plain sentence or two: what is happening, and why.
+"""The narrator: one or two sentences on the most important thing that is happening in the cluster.
 
-Law 1: the most important thing that is true now is said, and nothing else: the rules stand in the order of what matters.
-Law 2: a rule computes its reason from the view; it never repeats what a command promised.
-Law 3: where there is no room for all of it whole statements are left out, the last ones first.
+The first matching rule in `RULES` provides the text. Rules read the cluster view, never a command's intended effect.
 """
 
 from __future__ import annotations
@@ -36,14 +34,15 @@ from tui.widgets.drawing.node_glyphs import states_of
 from tui.widgets.drawing.spans import count, fit, listed
 from tui.widgets.narration import wrapped_sentence
 
-# (what is said, how loud it is)
+# (text, style)
 Sentence = tuple[str, str]
 
 
 class Hint(NamedTuple):
-    """What helps: the key in the dashboard ("": the keys say it), and the command for whoever has no screen.
+    """A suggested next step.
 
-    `looks`: it changes nothing in the lab.
+    `key` is the wording for the dashboard ("" if the footer suffices), and `command` is the wording for plain-text
+    mode. `looks` is set if the step is read-only.
     """
 
     key: str
@@ -60,9 +59,10 @@ VIOLATED = {
     "expectations": "Expectation failed",
 }
 
-# What a fault that only spoils does to the protocols, by its kind: what to watch while it lasts.
+# What to watch while a degrading fault is active, by fault kind.
 EFFECT_OF_FAULT = {
-    "slow": "writes wait for the fastest majority, and the leader is stable while latency stays below the election timeout",
+    "slow": "writes wait for the fastest majority, and the leader is stable while latency stays below "
+    "the election timeout",
     "loss": "Raft retries until it gets a response, and gossip spreads through other peers",
     "dup": "receivers must not apply a duplicate message twice",
     "reorder": "receivers must ignore stale messages that arrive late",
@@ -74,12 +74,12 @@ EFFECT_OF_FAULT = {
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """At most two rows, or four."""
+    """Return the sentence and its hint. In presentation mode, add any recent leader change."""
     (text, style), hint = sentence_and_hint(view)
     if hint is not None and hint.key and (hint.looks or not ui.observer):
         text = f"{text} {hint.key}"
     rows = wrapped_sentence(text, style, ui, width, height)
-    if ui.presenting and (past := just_now(view)):  # the row where it stands at work has the keys
+    if ui.presenting and (past := just_now(view)):  # the status row, which normally has this, shows the pressed keys
         forms = [
             wrapped_sentence(f"Just now: {text}.", "accent", ui, width, height)
             for text in (past, just_now(view, brief=True))
@@ -89,12 +89,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def sentence(view: ClusterView) -> Sentence:
-    """The most important thing that is true now, and how loud it is."""
+    """Return the text and style of the first matching rule."""
     return sentence_and_hint(view)[0]
 
 
 def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
-    """The sentence, and what helps."""
+    """Return the first matching rule's sentence and hint."""
     rule, said = _first_matching_rule(view)
     return said, HINTS.get(rule)
 
@@ -114,7 +114,7 @@ def situation(view: ClusterView) -> Hashable:
 def sentence_for_listener(view: ClusterView, announced: Container[int]) -> str:
     """Return the sentence without repeating the name of a fault whose id is in `announced`."""
     rule, (text, _) = _first_matching_rule(view)
-    return _effect_of_newest_fault(view) if rule is _fault_in_force and max(view.faults) in announced else text
+    return _effect_of_newest_fault(view) if rule is _active_fault and max(view.faults) in announced else text
 
 
 def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sentence | None], Sentence]:
@@ -128,8 +128,8 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 # ---- rules, the most important first ---------------------------------------------------------------------------------
 
 
-def _law_violated(view: ClusterView) -> Sentence | None:
-    """Lost writes before all else: they are what a customer would notice."""
+def _check_violated(view: ClusterView) -> Sentence | None:
+    """Report a violated check, preferring lost writes."""
     red = sorted(
         (light for light in view.lights.values() if light.state == "violated"), key=lambda light: light.light != "acked"
     )
@@ -143,8 +143,8 @@ def _lab_ended(view: ClusterView) -> Sentence | None:
     return (f"The lab has stopped: {view.closed}.", "dim") if view.closed else None
 
 
-def _stands_still(view: ClusterView) -> Sentence | None:
-    return (f"The lab is frozen. {_who_leads(view)}", "warn") if view.frozen else None
+def _lab_frozen(view: ClusterView) -> Sentence | None:
+    return (f"The lab is frozen. {_describe_leader(view)}", "warn") if view.frozen else None
 
 
 def _starting(view: ClusterView) -> Sentence | None:
@@ -173,21 +173,23 @@ def _leaderless(view: ClusterView) -> Sentence | None:
     needed = quorum_of(view)
     if together < needed:
         return (
-            f"No leader can be elected: the largest connected group has {count(together, 'voter')}, and quorum is {needed}.",
+            f"No leader can be elected: the largest connected group has {count(together, 'voter')}, "
+            f"and quorum is {needed}.",
             "bad",
         )
     storing = sum(can_store(view, voter) for voter in best_reach(view, cut_links(view)))
     if storing < needed:
         able = f"only {storing}" if storing else "none"
         return (
-            f"No leader can be elected: {able} of {together} voters can write their vote to disk, and quorum is {needed}.",
+            f"No leader can be elected: {able} of {together} voters can write their vote to disk, "
+            f"and quorum is {needed}.",
             "bad",
         )
     return "No leader. The first voter whose election timeout expires starts an election.", "warn"
 
 
 def _no_write_commits(view: ClusterView) -> Sentence | None:
-    """Somebody leads and is answered, and yet nothing is stored."""
+    """Report a leader that has quorum contact but cannot persist writes."""
     stuck = next((quorum for quorum in quorums(view) if quorum.word == NO_WRITES), None)
     if stuck is None:
         return None
@@ -197,14 +199,15 @@ def _no_write_commits(view: ClusterView) -> Sentence | None:
     stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
     if stuck.count < quorum_of(view):
         return (
-            f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, {quorum_of(view)} needed.{wait}",
+            f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, "
+            f"{quorum_of(view)} needed.{wait}",
             "bad",
         )
     return f"{stalled}{wait}", "bad"
 
 
 def _stale_leader(view: ClusterView) -> Sentence | None:
-    """A deposed leader that does not know it yet."""
+    """Report a leader that has not yet seen the newer term."""
     stale = [node for node, state in states_of(view).items() if state == "stale"]
     if not stale:
         return None
@@ -213,27 +216,28 @@ def _stale_leader(view: ClusterView) -> Sentence | None:
     met = len(reach(view, cut_links(view), node.node))
     where = f" (side {side_letter(node.side)})" if split(view) else ""
     return (
-        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {met} of {len(voters_of(view))} voters and "
-        f"needs {quorum_of(view)}, so writes sent to it cannot commit.",
+        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {met} of "
+        f"{len(voters_of(view))} voters and needs {quorum_of(view)}, so writes sent to it cannot commit.",
         "warn",
     )
 
 
 def _leader_troubled(view: ClusterView) -> Sentence | None:
-    """The leader is paused, has lost its majority, or its disk does not answer."""
+    """Report a leader that is paused, has lost its quorum, or has a stalled disk."""
     leader = _leader(view)
     node = view.nodes[leader.node]
     needed = quorum_of(view)
     if node.process == "paused":
         return (
-            f"Leader {leader.node} (term {leader.term}) is paused. Without its heartbeats, the followers elect a new leader.",
+            f"Leader {leader.node} (term {leader.term}) is paused. "
+            "Without its heartbeats, the followers elect a new leader.",
             "warn",
         )
     met = len(reach(view, cut_links(view), leader.node))
     if met < needed:
         return (
-            f"Leader {leader.node} (term {leader.term}) reaches only {met} of {len(voters_of(view))} voters and cannot commit. "
-            "It steps down after one election timeout without a quorum.",
+            f"Leader {leader.node} (term {leader.term}) reaches only {met} of {len(voters_of(view))} voters "
+            "and cannot commit. It steps down after one election timeout without a quorum.",
             "warn",
         )
     if leader.disk_busy_us > DISK_STUCK_US:
@@ -252,7 +256,8 @@ def _network_cut(view: ClusterView) -> Sentence | None:
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
     tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
     return (
-        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} and can commit. {tail}",
+        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} "
+        f"and can commit. {tail}",
         "warn",
     )
 
@@ -273,21 +278,22 @@ def _nodes_paused(view: ClusterView) -> Sentence | None:
     if not paused:
         return None
     verb = "is" if len(paused) == 1 else "are"
-    return f"{listed(paused)} {verb} paused, which peers cannot distinguish from a crash. {_losses_left(view)}", "warn"
+    return (
+        f"{listed(paused)} {verb} paused, which peers cannot distinguish from a crash. {_fault_tolerance(view)}",
+        "warn",
+    )
 
 
 def _nodes_down(view: ClusterView) -> Sentence | None:
     down = [name for name, node in view.nodes.items() if node.process == "down"]
     if not down:
         return None
-    return (
-        f"{listed(down)} {'is' if len(down) == 1 else 'are'} down{_cause_from_outside(view, down)}. {_losses_left(view)}",
-        "warn",
-    )
+    verb = "is" if len(down) == 1 else "are"
+    return f"{listed(down)} {verb} down{_cause_from_outside(view, down)}. {_fault_tolerance(view)}", "warn"
 
 
 def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
-    """What ended the one that is down, if nobody here did: " (SIGKILL from outside)"."""
+    """Return why a single node exited without an injected fault, such as " (SIGKILL from outside)", or ""."""
     node = view.nodes[down[0]]
     exit = next((exit for exit in reversed(view.exits) if (exit.process, exit.how) == (node.node, node.why)), None)
     if len(down) > 1 or exit is None:
@@ -299,7 +305,7 @@ def _cause_from_outside(view: ClusterView, down: list[NodeId]) -> str:
     return f" ({exit.signal or 'not started'})"
 
 
-def _fault_in_force(view: ClusterView) -> Sentence | None:
+def _active_fault(view: ClusterView) -> Sentence | None:
     if not view.faults:
         return None
     return (
@@ -315,12 +321,11 @@ def _effect_of_newest_fault(view: ClusterView) -> str:
 
 
 def _catching_up(view: ClusterView) -> Sentence | None:
-    """Nothing is broken any more, and somebody still lacks what the others have."""
+    """Report a follower that still lags after all faults have ended."""
     leader = _leader(view)
     worst, lag = _furthest_behind(view)
-    a_second = (
-        view.series[-1].commit_per_s if view.series else 0.0
-    )  # of writes: what nodes say of themselves may be as old as that
+    # Reports can be a second old, so ignore a lag of less than one second of writes.
+    a_second = view.series[-1].commit_per_s if view.series else 0.0
     if lag < max(CATCHING_UP_ENTRIES, a_second):
         return None
     return (
@@ -340,7 +345,7 @@ def _furthest_behind(view: ClusterView) -> tuple[NodeId, int]:
     return max(lags, key=lambda lag: lag[1], default=("", 0))
 
 
-def _all_well(view: ClusterView) -> Sentence | None:
+def _healthy(view: ClusterView) -> Sentence | None:
     leader = _leader(view)
     if view.lab is not None and view.lab.mistakes:
         bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {listed(view.lab.mistakes)}"
@@ -350,9 +355,9 @@ def _all_well(view: ClusterView) -> Sentence | None:
 
 
 RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
-    _law_violated,
+    _check_violated,
     _lab_ended,
-    _stands_still,
+    _lab_frozen,
     _starting,
     _too_few_voters,
     _leaderless,
@@ -362,19 +367,19 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _network_cut,
     _nodes_paused,
     _nodes_down,
-    _fault_in_force,
+    _active_fault,
     _catching_up,
-    _all_well,
+    _healthy,
 )
 HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
-    _stands_still: Hint("Press f to resume.", "Type resume to continue."),
+    _lab_frozen: Hint("Press f to resume.", "Type resume to continue."),
     _no_write_commits: Hint("Press 2 for details.", "Type why for details.", looks=True),
     _too_few_voters: Hint("", "Type nodes to list the nodes, or restart all to restart those that are down."),
     _leaderless: Hint("", "Type why for details.", looks=True),
     _network_cut: Hint("", "Type heal to end the partition."),
     _nodes_paused: Hint("", "Type heal to end the pause."),
     _nodes_down: Hint("Press r to restart.", "Type restart all to restart the nodes that are down."),
-    _fault_in_force: Hint("Press H to heal.", "Type heal to end the fault."),
+    _active_fault: Hint("Press H to heal.", "Type heal to end the fault."),
 }
 
 
@@ -383,12 +388,12 @@ HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
 
 def _leader(view: ClusterView) -> NodeState:
     leader = present_leader(view)
-    assert leader is not None, "the rules before have spoken when nobody leads"
+    assert leader is not None, "an earlier rule matches when there is no leader"
     return leader
 
 
-def _who_leads(view: ClusterView) -> str:
-    """At this very moment: who leads, and who merely believes it."""
+def _describe_leader(view: ClusterView) -> str:
+    """Describe the current leader and any stale leaders."""
     leader = present_leader(view)
     if leader is None:
         asking = [node for node, state in states_of(view).items() if state == "candidate"]
@@ -405,8 +410,8 @@ def _who_leads(view: ClusterView) -> str:
     return f"Leader {node} (term {term}) reaches {met} of {len(voters_of(view))} voters."
 
 
-def _losses_left(view: ClusterView) -> str:
-    """How many more voters may be lost."""
+def _fault_tolerance(view: ClusterView) -> str:
+    """Describe how many more voter failures the cluster tolerates."""
     voters = voters_of(view)
     up = sum(1 for voter in voters if running(view.nodes[voter]))
     spare = up - quorum_of(view)

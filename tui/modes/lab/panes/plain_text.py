@@ -1,7 +1,6 @@
-"""The lab in sentences for ears and braille: no sign, no column, a line each.
+"""Plain-text descriptions of the lab for screen readers and braille displays.
 
-Law 1: what the screen says in a sentence is said with the same one (`narrator`, `justnow`, `why`); here it only loses its signs.
-Law 2: what is asked for by a word is answered whole; nothing is cut to a width.
+They reuse the dashboard's sentences, with symbols replaced by words, and are never truncated to a width.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ EVENTS_TOLD = 12
 _UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
 _CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
 _AMOUNT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
-# What is drawn, and how it is said; a screen reader leaves out most of these, and reads the others by name.
+# Symbols and their spoken forms. Screen readers skip most of these symbols, and read the rest by name.
 _SIGNS = (
     (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
     (re.compile(r"(?:\bfault )?#(\d+)"), r"fault \1"),
@@ -52,7 +51,7 @@ _SIGNS = (
 
 
 def plain(text: str) -> str:
-    """`cut n1 | n2 for 3s` -> `cut n1 from n2 for 3 seconds`."""
+    """Spell out symbols and units: `cut n1 | n2 for 3s` becomes `cut n1 from n2 for 3 seconds`."""
     for sign, words in _SIGNS:
         text = sign.sub(words, text)
     text = _CLOCK.sub(
@@ -62,12 +61,12 @@ def plain(text: str) -> str:
 
 
 def ended(text: str) -> str:
-    """With a stop, at which a voice falls."""
+    """Add a full stop if the text has no final punctuation."""
     return text if text.endswith((".", "?", "!")) else f"{text}."
 
 
 def standing(view: ClusterView) -> list[str]:
-    """How things stand: the sentence, who runs, what is in force, and what the judges say."""
+    """Summarize the lab: the narration, running nodes, active faults and check results."""
     (text, _), hint = sentence_and_hint(view)
     lines = [f"{ended(text)} {hint.command}" if hint is not None else ended(text)]
     if view.lab is None or view.closed:
@@ -98,7 +97,7 @@ def _verdict_sentence(view: ClusterView) -> str:
 
 
 def reasons(view: ClusterView) -> list[str]:
-    """Why nobody leads, why nothing commits, who is left behind; refused votes only while they keep somebody from leading."""
+    """Return the explanations of the WHY pane. Include rejected votes only while there is no leader."""
     refused: list[why.Line] = []
     if present_leader(view) is not None:
         refused = why.refusals(view)
@@ -108,12 +107,12 @@ def reasons(view: ClusterView) -> list[str]:
 
 
 def nodes(view: ClusterView) -> list[str]:
-    """A sentence for each."""
+    """Describe each node in one line."""
     return [plain(node(view, name)) for name in view.nodes]
 
 
 def node(view: ClusterView, name: NodeId) -> str:
-    """What it is and does, and what keeps it from it."""
+    """Describe a node's role, progress and problems."""
     known = view.nodes[name]
     state = states_of(view)[name]
     own = known.state
@@ -138,7 +137,7 @@ def node(view: ClusterView, name: NodeId) -> str:
 
 
 def faults(view: ClusterView) -> list[str]:
-    """Those in force, with their numbers, which `heal` takes."""
+    """List the active faults with the ids that `heal` accepts."""
     if not view.faults:
         return ["No active faults."]
     told = []
@@ -149,7 +148,7 @@ def faults(view: ClusterView) -> list[str]:
 
 
 def happened(view: ClusterView) -> list[str]:
-    """The newest events, oldest first, alike ones as one."""
+    """List the most recent events, oldest first, with similar events grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
     lines = folded(view.log, crowd=len(view.nodes) >= CROWD_LEAST)[-EVENTS_TOLD:]
     return [plain(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]

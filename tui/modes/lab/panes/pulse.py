@@ -1,7 +1,6 @@
-"""Row 2 of every screen, the pulse strip: one glyph per node, bracketed by side, and the quorum's verdict in words.
+"""The pulse line below the title: a glyph per node, the quorum status of each side, and key metrics.
 
-Law 1: a quorum counts voters, wherever they are; a node without a vote changes no verdict.
-Law 2: fifty nodes fit in 80 columns; what stands to the right of them is left out first.
+Only voters count towards a quorum. Fifty nodes fit in 80 columns; the metrics are dropped first.
 """
 
 from __future__ import annotations
@@ -15,13 +14,12 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
 from tui.widgets.drawing.spans import fit, width_of
 
-# How loud each word for a side's quorum is.
+# The style of each quorum status.
 VERDICTS = {QUORUM: "good", NO_WRITES: "bad", NO_LEADER: "warn", NO_QUORUM: "bad"}
 SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     states = states_of(view)
     spans: list[Span] = [(" ", "")]
     for number, (side, quorum) in enumerate(zip(view.sides or (tuple(view.nodes),), quorums(view), strict=True)):
@@ -55,7 +53,7 @@ def side_style(side: int) -> str:
 
 
 def most_suspect(view: ClusterView) -> tuple[int, NodeId, NodeId]:
-    """(φ in tenths, observer, subject) of the highest suspicion that a running node holds; (0, "", "") if none."""
+    """Return (φ in tenths, observer, subject) for the highest suspicion by a running node, or (0, "", "")."""
     best = (0, "", "")
     for state in reports(view):
         tenths, subject = most_suspected(state)
@@ -65,14 +63,14 @@ def most_suspect(view: ClusterView) -> tuple[int, NodeId, NodeId]:
 
 
 def phi_text(tenths: int) -> str:
-    """`0.3`, `12`, `99+`; a dash when there is no evidence."""
+    """Format φ as `0.3`, `12` or `99+`, or as a dash if there is no evidence."""
     if tenths < 0:
         return "-"
     return f"{tenths / 10:.1f}" if tenths < 100 else f"{tenths // 10}" if tenths < 990 else "99+"
 
 
 def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
-    """Each whole, and then as it is told where that does not fit."""
+    """Return the metrics in order of importance, each as a list of forms from longest to shortest."""
     commit = max((n.state.commit for n in view.nodes.values() if n.state is not None), default=0)
     rate = view.series[-1].commit_per_s if view.series else 0.0
     tenths, observer, subject = most_suspect(view)
@@ -89,7 +87,7 @@ def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
 
 
 def lights(view: ClusterView, ui: UiState) -> list[Span]:
-    """The judges in one word: red before unknown before green."""
+    """Summarize the checks by their worst status: violated, unknown or passing."""
     states = [light.state for light in view.lights.values()]
     red = states.count("violated")
     unknown = states.count("unknown")

@@ -1,7 +1,4 @@
-"""What was over before anybody could see it, told for a few seconds afterwards: two leaders at once, or none.
-
-Law 1: how long it took is told by the lab's own time, which is said where that is not the time of whoever looks.
-"""
+"""Descriptions of leader gaps and overlaps, shown for a few seconds because they are too brief to see live."""
 
 from __future__ import annotations
 

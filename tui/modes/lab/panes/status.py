@@ -14,7 +14,7 @@ NAMES_MAX = 8
 
 
 def status_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """One row: ` target: n4 n11 (marked)   last: crash n12   undo: …`; for whoever has never given a command, how to begin."""
+    """Return the targets, last command and undo action, or a getting-started hint for a new user."""
     state = ui.of(LabState)
     if ui.newcomer and not (view.last_command or ui.observer or state.marked or ui.filter) and ui.armed:
         return [_first_steps(width)]

@@ -1,7 +1,4 @@
-"""What one node's report says of the others: read once for each report, however many panes and frames ask.
-
-Law 1: of every running node; a paused or dead one's last words are no suspicion of now.
-"""
+"""Failure detector values from node reports, cached per report and shared between panes."""
 
 from __future__ import annotations
 
@@ -11,25 +8,25 @@ from cluster.telemetry.last_answer import keeps_last_answer_per_node
 from cluster.telemetry.view import ClusterView
 
 NO_EVIDENCE = -1
-# φ in tenths, below which nobody is about to be convicted.
+# Below this φ, in tenths, no upcoming suspicion is shown.
 NOTABLE = 5
 
 
 def reports(view: ClusterView) -> list[NodeState]:
-    """The newest of every running node."""
+    """Return the latest report of each running node. Reports of paused or crashed nodes are out of date."""
     return [node.state for node in view.nodes.values() if node.process == "up" and node.state is not None]
 
 
 @keeps_last_answer_per_node
 def phi_tenths(state: NodeState, subjects: tuple[NodeId, ...]) -> tuple[int, ...]:
-    """φ of each of these."""
+    """Return the reported φ of each subject, in tenths, or `NO_EVIDENCE`."""
     known = {belief.node: belief.phi_tenths for belief in state.beliefs}
     return tuple([known.get(subject, NO_EVIDENCE) for subject in subjects])
 
 
 @keeps_last_answer_per_node
 def most_suspected(state: NodeState) -> tuple[int, NodeId]:
-    """The highest φ and whose it is; of equal ones the first. (0, "") when there is none."""
+    """Return the highest φ in tenths and the first peer that has it, or (0, "")."""
     best = (0, "")
     for belief in state.beliefs:
         if belief.phi_tenths > best[0]:
@@ -39,11 +36,11 @@ def most_suspected(state: NodeState) -> tuple[int, NodeId]:
 
 @keeps_last_answer_per_node
 def convicted(state: NodeState) -> tuple[NodeId, ...]:
-    """Whom it holds for dead."""
+    """Return the peers that the node has marked down."""
     return tuple([belief.node for belief in state.beliefs if belief.phi_tenths >= 0 and not belief.countdown_us])
 
 
 @keeps_last_answer_per_node
 def suspected(state: NodeState) -> tuple[Belief, ...]:
-    """Those whom it will convict if their silence goes on."""
+    """Return the peers that the node will mark down if they stay silent."""
     return tuple([belief for belief in state.beliefs if belief.phi_tenths >= NOTABLE and belief.countdown_us > 0])

@@ -1,7 +1,6 @@
-"""Row 1 of every screen: what this is, which time it is, and what is switched on.
+"""The title row of the lab screens: mode, clock, fault count, status badges and tabs.
 
-Law 1: what does not fit is left out from the least important, and nothing less important takes its place; the mode, the clock and the
-faults always stand.
+Parts are dropped from the least important up, and a less important part never replaces a dropped one.
 """
 
 from __future__ import annotations
@@ -16,11 +15,10 @@ from tui.widgets.tabs import tab_spans, waiting_badge
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One row."""
     left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
     right = tab_spans(ui, width)
     between = " │ " if not ui.ascii else " | "
-    room = width - width_of(right) - 1 + len(between)  # no line stands before the first part
+    room = width - width_of(right) - 1 + len(between)  # the first part has no separator
     shown = _fitting(_parts(view, ui), room - width_of(left), len(between))
     for number, (_, spans) in enumerate(sorted(shown, key=lambda part: part[0])):
         left += [(between, "line"), *spans] if number else spans
@@ -30,11 +28,11 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 # (priority: lower numbers are placed first; place; its forms, the longest first)
 Part = tuple[int, int, *tuple[list[Span], ...]]
-SWITCHED_ON = 3  # the last priority of what must not be overlooked
+SWITCHED_ON = 3  # parts up to this priority are essential
 
 
 def _fitting(parts: list[Part], free: int, between: int) -> list[tuple[int, list[Span]]]:
-    """(place, spans) of the parts that have room. No long form costs another one its place that is about what is switched on."""
+    """Return (place, spans) for the parts that fit. A long form never displaces an essential part."""
     ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
     owed = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= SWITCHED_ON)
     shown: list[tuple[int, list[Span]]] = []
@@ -80,7 +78,7 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
 def _mode(view: ClusterView, ui: UiState) -> list[Span]:
     zero = view.lab.at_us if view.lab else 0
     at = f"t+{clock(view.now_us, zero)}"
-    if ui.mode == "REPLAY":  # its clock stands or runs, whatever the lab did then
+    if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
         then = ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
         return [("REPLAY", "badge"), (f" {at}{' paused' if ui.paused else speed}", ""), (then, "warn")]
@@ -94,5 +92,5 @@ def _mode(view: ClusterView, ui: UiState) -> list[Span]:
 
 
 def _whole_seconds(span_us: Micros) -> str:
-    """In seconds, beside a clock that does not move: `14 s`, `2:05`."""
+    """Format a duration without fractions: `14 s` or `2:05`."""
     return f"{span_us // SECOND} s" if span_us < 100 * SECOND else duration(span_us)

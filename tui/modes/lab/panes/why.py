@@ -1,7 +1,7 @@
-"""Computed answers: why there is no leader, why an entry is not committed, who is left behind, why a vote was refused.
+"""The WHY pane: explanations of a missing leader, uncommitted entries, lagging followers and rejected votes.
 
-Law 1: every sentence is arithmetic on what nodes and supervisor reported; where they reported nothing, it says so.
-Law 2: when all is well the pane says that in one line, and is never empty.
+Every explanation is computed from node and supervisor reports. The pane is never empty: it also reports a healthy
+cluster.
 """
 
 from __future__ import annotations
@@ -27,15 +27,14 @@ from tui.modes.lab.panes.causes import disk_cause, process_cause, why_silent
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
 
-# A refusal older than this explains nothing that is on the screen now.
+# Older vote rejections are no longer relevant.
 REFUSAL_AGE_MAX_US = 60_000_000
 REFUSALS_MAX = 6
 Line = tuple[str, str]  # text, style
-# A measure within a reason: the same refusal a moment later.
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The pane: a question per block, its answer below; each block folded to the width."""
+    """Return each question and its answers, wrapped to the width."""
     if not voters_of(view):
         return fit([[("The cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
     paragraphs: list[list[Row]] = []
@@ -47,7 +46,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def blocks(view: ClusterView) -> list[list[Line]]:
-    """A question and its answers, or that nothing stands in the way; then the votes that were refused."""
+    """Return a block (a question and its answers) per problem, or a healthy status, then the rejected votes."""
     troubles = [
         block for block in (leadership(view), stale_leaders(view), *(commitment(view) or [left_behind(view)])) if block
     ]
@@ -65,8 +64,8 @@ def _all_well(view: ClusterView, *, refused: bool) -> str:
     coming = f" ({waiting} more in flight)" if waiting > 0 else ""
     ending = "." if refused else ". No votes were rejected in the last minute."
     return (
-        f"No problems: {leader.node} is the leader in term {leader.term}, {len(fine)} of {len(voters)} voters are running, "
-        f"and the commit index is {leader.commit}{coming}{ending}"
+        f"No problems: {leader.node} is the leader in term {leader.term}, {len(fine)} of {len(voters)} voters "
+        f"are running, and the commit index is {leader.commit}{coming}{ending}"
     )
 
 
@@ -74,7 +73,7 @@ def _all_well(view: ClusterView, *, refused: bool) -> str:
 
 
 def leadership(view: ClusterView) -> list[Line]:
-    """Empty when a leader leads and hears a quorum."""
+    """Explain why there is no working leader, or return [] if the leader has quorum contact."""
     leader = present_leader(view)
     cuts = cut_links(view)
     if leader is not None and has_quorum_contact(view, leader):
@@ -121,7 +120,7 @@ def _question(view: ClusterView, leader: NodeState | None) -> str:
 
 
 def _voters_out_of_action(view: ClusterView) -> list[str]:
-    """Voters that cannot take part at all."""
+    """Describe the voters whose process or disk keeps them from voting."""
     voters = voters_of(view)
     if all(view.nodes[v].process == "starting" for v in voters):
         return ["All voters are still starting."]
@@ -151,7 +150,7 @@ def _short_of_quorum(view: ClusterView, best: list[NodeId], quorum: int, total: 
 
 
 def _campaign(view: ClusterView, best: list[NodeId]) -> list[Line]:
-    """Who asks for votes now, what was answered, and whose timer fires next."""
+    """Describe the candidates and their votes, or the next election timeout."""
     states = [view.nodes[v].state for v in best]
     asking = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
     lines: list[Line] = []
@@ -167,12 +166,8 @@ def _campaign(view: ClusterView, best: list[NodeId]) -> list[Line]:
     waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
     if not asking and waiting:
         first = min(waiting, key=lambda s: s.election_in_us)
-        lines.append(
-            (
-                f"No candidate yet: {first.node}'s election timeout expires first, in {duration(first.election_in_us)}.",
-                "dim",
-            )
-        )
+        timeout = duration(first.election_in_us)
+        lines.append((f"No candidate yet: {first.node}'s election timeout expires first, in {timeout}.", "dim"))
     return lines
 
 
@@ -188,7 +183,7 @@ def _answers(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
 
 
 def stale_leaders(view: ClusterView) -> list[Line]:
-    """Running nodes that believe they lead while a newer term has a leader."""
+    """Describe running nodes that still act as leader although a newer term has one."""
     leader = present_leader(view)
     states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
     stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
@@ -200,14 +195,8 @@ def stale_leaders(view: ClusterView) -> list[Line]:
     for state in stale:
         reached = len(reach(view, cuts, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
-        lines.append(
-            (
-                f"{text}. It cannot commit."
-                if reached < quorum
-                else f"{text}. It will see the newer term and step down.",
-                "",
-            )
-        )
+        outlook = "It cannot commit." if reached < quorum else "It will see the newer term and step down."
+        lines.append((f"{text}. {outlook}", ""))
     return lines
 
 
@@ -244,7 +233,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     blamed = [(peer.node, why_silent(view, links, leader, peer)) for peer in lacking]
     healthy = [node for node, cause in blamed if not cause]
     if len(have) + len(healthy) >= quorum and has_quorum_contact(view, leader):
-        return []  # on its way: the next answers commit it
+        return []  # the entry is in flight and will commit
     waiting = leader.last_index - leader.commit
     more = f" (and {count(waiting - 1, 'more', 'more')} after it)" if waiting > 1 else ""
     lines: list[Line] = [(f"Why has {leader.node} (term {leader.term}) not committed entry {entry}{more}?", "warn")]
@@ -260,7 +249,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
 
 
 def left_behind(view: ClusterView) -> list[Line]:
-    """The followers that a working leader cannot keep up to date, by cause. Empty when there are none."""
+    """List the followers that a working leader cannot keep up to date, grouped by cause."""
     leader = present_leader(view)
     if leader is None or not has_quorum_contact(view, leader):
         return []
@@ -277,7 +266,7 @@ def left_behind(view: ClusterView) -> list[Line]:
 
 
 def _grouped(blamed: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
-    """cause -> nodes: seven nodes behind one cut are one line."""
+    """Group nodes by cause."""
     groups: dict[str, list[NodeId]] = {}
     for node, cause in blamed:
         groups.setdefault(cause, []).append(node)
@@ -303,7 +292,7 @@ def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId
 
 
 def refusals(view: ClusterView) -> list[Line]:
-    """The newest refusals; those of one candidate for one reason are one line."""
+    """List the newest vote rejections, one line per candidate, term and reason."""
     told: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
     for vote in view.votes:
         if not vote.granted and view.now_us - vote.at_us <= REFUSAL_AGE_MAX_US:
@@ -323,4 +312,5 @@ def _refusal(view: ClusterView, votes: list[VoteGiven]) -> str:
     again = f", {len(votes)} times" if len(votes) > len(voters) else ""
     age = duration(view.now_us - vote.at_us)
     reason = vote.reason or "no reason given"
-    return f"{age} ago{again}: {listed(voters)} rejected {vote.candidate}'s {asked} request for term {vote.term}: “{reason}”"
+    request = f"{vote.candidate}'s {asked} request for term {vote.term}"
+    return f"{age} ago{again}: {listed(voters)} rejected {request}: “{reason}”"

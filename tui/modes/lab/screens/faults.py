@@ -1,4 +1,4 @@
-"""Screen 6: the faults in force and past, and everything that was said."""
+"""The Faults screen: active and past faults, and the journal."""
 
 from __future__ import annotations
 
@@ -18,5 +18,5 @@ class FaultsScreen(LabScreen):
             yield self.framed("journal")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """A few faults leave half of a small terminal to what they do."""
+        """Show the journal below the fault list on a small terminal."""
         return ("journal",) if chosen == "faultlist" else ()

@@ -1,4 +1,4 @@
-"""Screen 3: one rumour's way through the cluster, and who believes what of whom."""
+"""The Gossip screen: rumor spread and each node's view of its peers."""
 
 from __future__ import annotations
 
@@ -29,13 +29,13 @@ class GossipScreen(LabScreen):
             yield self.framed("bands")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """On a small terminal the wave leaves room for the beliefs."""
+        """Pair the rumor and liveness panes on a small terminal, if both fit."""
         room = self.size.height - FRAME_LINES - WAVE_LINES_STACKED
         pair = {"wave": ("beliefs",), "beliefs": ("wave",)}
         return pair.get(chosen, ()) if room >= BELIEFS_LINES_MIN else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Beside another pane the wave takes what it can use."""
+        """Fix the height of the rumor pane when it is stacked with another."""
         wave = self.query_one("#wave").styles
         if stacked:
             wave.height = WAVE_LINES_STACKED

@@ -9,7 +9,7 @@ from tui.state import Row, UiState
 
 
 class InspectorScreen(Overlay):
-    """Everything known of the cursor's node; left and right go to its neighbours. Other keys do there what they do without it."""
+    """Shows the selected node. Left and right select its neighbours; other keys reach the screen below."""
 
     LETS_KEYS_THROUGH = True
 

@@ -1,4 +1,4 @@
-"""Screen 1: nodes, suspicion, topology, events, metrics; what happens now, at a glance."""
+"""The Live screen: nodes, suspicion, topology, events and metrics."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class LiveScreen(LabScreen):
             self.query_one("#nodes").styles.height = lines or "1fr"
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """Five nodes leave half of a small terminal empty: what happens stands there."""
+        """Show the events below the node table on a small terminal, if they fit."""
         room = self.size.height - FRAME_LINES - _table_lines(nodes)
         return ("events",) if chosen == "nodes" and room >= EVENTS_LINES_MIN else ()
 
@@ -95,12 +95,12 @@ class LiveScreen(LabScreen):
 
 
 def _phi_cells(nodes: int, screen_width: int) -> int:
-    """Return the width of the φ pane: room for numbers if the screen allows, else two cells per node, or one beyond sixteen nodes."""
+    """Return the width of the φ pane: numbers if they fit, else two cells per node, or one beyond 16 nodes."""
     most = max(PHI_CELLS_MIN, screen_width * 3 // 10)
     widths = (6 * nodes + 8, 4 * nodes + 8, 2 * nodes + 12) if nodes <= 16 else (nodes + 10,)
     return max(PHI_CELLS_MIN, next((width for width in widths if width <= most), most))
 
 
 def _table_lines(nodes: int) -> int:
-    """What the node table takes: its frame, its heading, and the headings of two sides."""
+    """Return the height of the node table, including its frame, its heading and two side headings."""
     return nodes + 5

@@ -1,7 +1,4 @@
-"""Screen 2: the logs side by side, who led when, and why things do not move.
-
-Law 1: every voter's lane is in sight as long as the panes below keep the least they need.
-"""
+"""The Raft screen: logs, leader terms, replication progress, and what blocks commits."""
 
 from __future__ import annotations
 
@@ -41,11 +38,11 @@ class RaftScreen(LabScreen):
             yield self.framed("events")
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
-        """On a small terminal the ribbon of leaders stands above what has room left."""
+        """Pair the leader timeline with the replication or WHY pane on a small terminal."""
         return ("why",) if chosen == "ribbon" else ("ribbon",) if chosen in ("progress", "why") else ()
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
-        """Beside another pane the ribbon takes what it can use."""
+        """Fix the height of the leader timeline when it is stacked with another pane."""
         ribbon = self.query_one("#ribbon").styles
         if stacked:
             ribbon.height = RIBBON_LINES_STACKED
@@ -53,7 +50,7 @@ class RaftScreen(LabScreen):
             ribbon.clear_rule("height")
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        """As for every screen, once the lanes have their height: it depends on the voters and on the sides of a cut."""
+        """Resize the log pane for the current voters and partition sides, then repaint."""
         if self.is_mounted and self.size.height:
             assert isinstance(view, ClusterView)
             self._fit_lanes(len(view.lab.voters) + max(0, len(view.sides) - 1) if view.lab is not None else 0)

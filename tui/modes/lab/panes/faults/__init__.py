@@ -1,1 +1,1 @@
-"""The panes of screen 6: what is broken, and the journal of everything."""
+"""The panes of the Faults screen: the fault list and the journal."""

@@ -1,8 +1,4 @@
-"""The journal: every line of the lab's log that is still kept, whole.
-
-Law 1: a line is wrapped, not cut: this is the place where the full text can be read.
-Law 2: alike lines are one, and it says how many, by whom and for how long.
-"""
+"""The JOURNAL pane: all retained events, with long lines wrapped and similar events grouped."""
 
 from __future__ import annotations
 
@@ -21,7 +17,7 @@ NAMES_MAX = 6
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The newest lines at the bottom, or the chosen one among its neighbours; above them a heading, below the last command's answer."""
+    """Return a heading, the events around the selected one, and the response to the last command."""
     answer = _answer(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
     room = height - len(answer)
@@ -38,7 +34,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def _rows_around(
     folds: Sequence[Folded], here: int, view: ClusterView, ui: UiState, width: int, room: int
 ) -> tuple[int, list[Row]]:
-    """How many entries are left below, and the rows around entry `here`, which keeps to the middle where it can."""
+    """Return the number of entries hidden below, and the rows centred on entry `here`."""
     zero = view.lab.at_us if view.lab is not None else 0
     entry = _entry(folds[here], zero, width)
     middle = entry if ui.follow else _with_cursor(entry)
@@ -59,7 +55,7 @@ def _rows_around(
 
 
 def _without_end_of_first(rows: list[Row], missing: int) -> list[Row]:
-    """So many rows fewer: of the uppermost entry those that come last, for the first ones say whose line it is and when it came."""
+    """Drop `missing` rows from the end of the first entry, so that its time and node stay visible."""
     entry = next((place for place, row in enumerate(rows[1:], 1) if row[0][0] == " "), len(rows))
     if not missing or entry <= missing:
         return rows[missing:]
@@ -69,7 +65,7 @@ def _without_end_of_first(rows: list[Row], missing: int) -> list[Row]:
 
 
 def _with_cursor(entry: Sequence[Row]) -> list[Row]:
-    """Its blank edge holds the sign."""
+    """Highlight an entry and put the cursor in its left margin."""
     (_, *first), *others = entry
     rows = [(("▸", ""), *first), *others]
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
@@ -85,7 +81,7 @@ def _entry(fold: Folded, zero: int, width: int) -> list[Row]:
     if room < 20:
         return [clip((edge, (lead, "dim"), (kind, style), (whole, "")), width)]
     names = _other_speakers(fold)
-    if len(whole) + len(names) <= room:  # who else says it is told where it costs no line
+    if len(whole) + len(names) <= room:  # name the other nodes only if that needs no extra row
         whole += names
     text = wrapped(whole, room, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
     first: Row = (edge, (lead, "dim"), (kind, style), text[0][1])
@@ -98,7 +94,7 @@ def _other_speakers(fold: Folded) -> str:
 
 
 def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: int) -> Row:
-    """How much there is of it. Where there is no room for all that, what it says of the rows below stays whole."""
+    """Return the event count, shortened if necessary to leave room for the filter and the count of newer entries."""
     told: Row = ()
     if ui.filter.split():
         told += ((f" · filter “{ui.filter}”", "warn"),)

@@ -1,1 +1,1 @@
-"""The panes of screen 3: rumours, beliefs, and what nodes know of each other."""
+"""The panes of the Gossip screen: rumor spread, liveness, lag and membership."""

@@ -1,7 +1,6 @@
-"""Membership digests as bands: nodes that believe in the same live set share a letter.
+"""The MEMBERSHIP pane: nodes that report the same live set form a band and share a letter.
 
-Law 1: two letters are a split view; the nodes that cannot report have none.
-Law 2: letters go by size, `a` is the largest band, so that the picture stands still while the digests change; tints are those of terms.
+Letters are assigned by band size, so they stay stable while digests change. Nodes that cannot report have no letter.
 """
 
 from __future__ import annotations
@@ -31,7 +30,7 @@ class Band(NamedTuple):
 
 
 def bands(view: ClusterView) -> list[Band]:
-    """The largest first; of equal ones, that of the lowest node."""
+    """Return the bands, largest first. Ties go to the band with the lowest node number."""
     members: dict[int, list[NodeId]] = {}
     for name in sorted_by_number(observers(view)):
         state = view.nodes[name].state
@@ -48,7 +47,7 @@ def _live_set(view: ClusterView, name: NodeId) -> tuple[NodeId, ...]:
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The strip of letters below the node names, then each band in words."""
+    """Return each node's band letter, then a description of each band."""
     found = bands(view)
     if not found:
         return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)

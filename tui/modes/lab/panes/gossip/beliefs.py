@@ -1,7 +1,6 @@
-"""Who believes what of whom: alive, suspected or unknown, with the disputed nodes first and the truth beside them.
+"""The LIVENESS pane: which peers see each node as alive, suspected or unknown, next to its actual state.
 
-Law 1: only nodes that run and report have an opinion here; a paused node's last words are no belief of now.
-Law 2: the truth (process and cut) is the supervisor's; a belief is called wrong only where the truth is known.
+Only running nodes count as observers, because a paused node's last report is out of date.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from tui.widgets.drawing.spans import count, fit, listed, whole_paragraphs, wind
 
 
 class Opinions(NamedTuple):
-    """Of one subject: the observers who think it alive, those who suspect it, those who have no evidence."""
+    """The observers that see `subject` as alive, suspect it, or have no evidence about it."""
 
     subject: NodeId
     alive: tuple[NodeId, ...]
@@ -32,7 +31,7 @@ class Opinions(NamedTuple):
 
 
 def opinions(view: ClusterView) -> list[Opinions]:
-    """One per node: disputed ones first, then those suspected by all, then the rest; by number within each."""
+    """Return the opinions about each node: disputed nodes first, then suspected ones, then the rest."""
     alive: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     suspect: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
     unknown: dict[NodeId, list[NodeId]] = {name: [] for name in view.nodes}
@@ -48,13 +47,13 @@ def opinions(view: ClusterView) -> list[Opinions]:
 
 
 def live_set_count(view: ClusterView) -> int:
-    """How many different live sets are believed in at once."""
+    """Return the number of distinct live sets that observers report."""
     states = [view.nodes[name].state for name in observers(view)]
     return len({state.membership_digest for state in states if state is not None})
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """One sentence per group of nodes of which the same is believed, and one for all that nobody doubts."""
+    """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
     if not observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
     found = opinions(view)
@@ -74,7 +73,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _groups(view: ClusterView, found: list[Opinions]) -> list[list[Opinions]]:
-    """Nodes in the same true state, doubted by the same observers: the halves of a cut are two sentences, not fifty."""
+    """Group nodes by actual state and by who suspects them, so that each partition side takes one sentence."""
     groups: dict[tuple[object, ...], list[Opinions]] = {}
     for opinion in found:
         node = view.nodes[opinion.subject]
@@ -89,9 +88,10 @@ def _sentence(view: ClusterView, ui: UiState, group: list[Opinions], width: int)
     parts: list[str] = []
     if first.suspect:
         everyone = not first.alive and not first.unknown and len(first.suspect) > 2
-        parts.append(
-            f"suspected by {f'all {len(first.suspect)} reporting nodes' if everyone else listed(first.suspect, max(3, width // 16))}"
-        )
+        observed_by = listed(first.suspect, max(3, width // 16))
+        if everyone:
+            observed_by = f"all {len(first.suspect)} reporting nodes"
+        parts.append(f"suspected by {observed_by}")
     if first.unknown:
         parts.append(f"unknown to {listed(first.unknown, max(3, width // 16))}")
     if first.alive:
@@ -122,7 +122,7 @@ def _truth(view: ClusterView, name: NodeId) -> str:
 
 
 def _style(view: ClusterView, opinion: Opinions) -> str:
-    """Bad is a belief that the truth contradicts: a running node suspected on its own side, or a dead one thought alive."""
+    """Return "bad" if a running node is suspected on its own side, or a crashed node is seen as alive."""
     node = view.nodes[opinion.subject]
     if node.process != "up":
         return "bad" if opinion.alive and node.process == "down" else "warn"

@@ -1,7 +1,4 @@
-"""Nodes as columns: ordered by side, a line where the cut runs, full names when they fit and stacked digits when not.
-
-Law 1: every pane of the Gossip screen uses the same columns, so that the eye can go straight down.
-"""
+"""The column layout that the Gossip panes share: one column per node, grouped by partition side."""
 
 from __future__ import annotations
 
@@ -17,7 +14,10 @@ WIDE_CELLS = 4
 
 
 class Columns(NamedTuple):
-    """`groups`: the nodes of each side in reading order. `cells`: width of one column; 1 means stacked digits. `pool`: nodes per column."""
+    """A column layout.
+
+    `groups` has the nodes of each side, `cells` is the width of a column, and `pool` is the number of nodes per column.
+    """
 
     groups: tuple[tuple[NodeId, ...], ...]
     cells: int
@@ -30,9 +30,9 @@ class Columns(NamedTuple):
 
 
 def columns(view: ClusterView, nodes: Sequence[NodeId], room: int, narrow: int = 1) -> Columns:
-    """The widest columns of `nodes` (already ordered by side) that fit into `room` cells; pooled when even one cell each does not.
+    """Return the widest layout of `nodes` that fits in `room` cells.
 
-    `narrow`: the least cells that one column may take.
+    `nodes` must be ordered by side. If columns of the minimum width `narrow` do not fit, several nodes share a column.
     """
     groups: dict[int, list[NodeId]] = {}
     for node in nodes:
@@ -49,17 +49,17 @@ def columns(view: ClusterView, nodes: Sequence[NodeId], room: int, narrow: int =
 
 
 def nodes_by_column(found: Columns) -> list[list[tuple[NodeId, ...]]]:
-    """Per side, the nodes that share each column."""
+    """Return, for each side, the nodes in each column."""
     return [[group[i : i + found.pool] for i in range(0, len(group), found.pool)] for group in found.groups]
 
 
 def cell_text(text: str, cells: int) -> str:
-    """A cell's text, its last character one blank before the next cell."""
+    """Right-align text in a column, leaving one space before the next column if there is room."""
     return text.rjust(cells - 1) + " " if cells > 1 else text
 
 
 def heading(found: Columns, lead: int) -> list[list[Span]]:
-    """One row of names, or two of stacked digits, after `lead` blanks."""
+    """Return one row of node names, or two rows of stacked digits, indented by `lead` cells."""
     blank = " " * lead
     if found.cells >= WIDE_CELLS:
         text = SEAM.join("".join(cell_text(node, WIDE_CELLS) for node in group) for group in found.groups)
@@ -75,7 +75,7 @@ def _digit(number: str, place: int) -> str:
 
 
 def merge_spans(cells: Sequence[Span]) -> list[Span]:
-    """Neighbours of one style become one span: fewer segments to paint."""
+    """Merge adjacent spans of the same style, to reduce the number of segments to paint."""
     spans: list[Span] = []
     texts: list[str] = []
     style = ""

@@ -1,7 +1,7 @@
-"""How fast a rumour should spread: the expected curve of push-pull gossip, and the floor of pushing alone.
+"""Models of rumor spread: the expected curve for push-pull gossip, and a lower bound for push-only gossip.
 
-Law 1: rounds are intervals; a node's own timer decides where in the interval it speaks, so a measured round is a bucket of time.
-Source: Demers et al. 1987 (simple epidemics), in the mean-field form; the floor is the fastest growth by a factor of 1 + f per round.
+The curve is the mean-field form of the simple epidemic in Demers et al. 1987. Nodes gossip on independent timers, so a
+measured round is a time bucket of one gossip interval.
 """
 
 from __future__ import annotations
@@ -9,15 +9,16 @@ from __future__ import annotations
 from functools import lru_cache
 
 ROUNDS_MAX = 64
-# Expected to know: all but a fraction of one node. The mean-field curve approaches everyone without ever arriving.
+# The curve never reaches all nodes, so it ends when less than this fraction of a node is left.
 NEARLY_ALL = 0.5
 
 
 @lru_cache(maxsize=64)
 def expected(nodes: int, fanout: int) -> tuple[float, ...]:
-    """Nodes expected to know after round 0, 1, 2 …, until nearly all do.
+    """Return the expected number of informed nodes after round 0, 1, 2 and so on, until nearly all are informed.
 
-    A node stays ignorant through a round if none of the `fanout` peers it asks knows (pull) and none of those who know asks it (push).
+    A node stays uninformed if none of the `fanout` peers it contacts is informed (pull), and no informed node contacts
+    it (push).
     """
     known = [1.0]
     others = max(1, nodes - 1)
@@ -30,7 +31,7 @@ def expected(nodes: int, fanout: int) -> tuple[float, ...]:
 
 
 def floor_rounds(nodes: int, fanout: int) -> int:
-    """⌈log₁₊f N⌉: with pushing alone, those who know multiply by at most 1 + f per round."""
+    """Return the minimum rounds for push-only gossip, ⌈log₁₊f N⌉: each round multiplies the informed by ≤ 1 + f."""
     rounds = 0
     reached = 1
     while reached < nodes and rounds < ROUNDS_MAX:

@@ -1,7 +1,8 @@
-"""Version lag: how far each observer's knowledge of each subject is behind the newest that anyone reports.
+"""The LAG pane: how far each observer's view of each peer is behind the newest reported view.
 
-Law 1: observers report at different moments; what can be explained by the age of a report is not called lag.
-Law 2: an observer that cannot report (paused, dead, silent) is hatched, never zero.
+Invariants:
+- A difference that the age of a report explains does not count as lag.
+- An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
 """
 
 from __future__ import annotations
@@ -20,12 +21,12 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, duration, fit, packed, wrapped
 
-# Lags from here on are coloured as a warning, and as bad: at the usual 100 ms interval, half a second and two seconds.
+# Lags, in heartbeats, shown as a warning and as an error: 0.5 s and 2 s at the usual 100 ms interval.
 WARN = 5
 BAD = 20
-# Reports are up to a quarter of a second apart; more than this much age is not forgiven.
+# The most report age that is discounted from a lag. Reports are up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
-# What a cell can hold besides a number of heartbeats; the larger, the worse.
+# Special cell values. Larger is worse, so pooled cells can take the maximum.
 OLD_KEYS = 1_000_000
 OLD_GENERATION = 1_000_001
 NEVER = 1_000_002
@@ -36,13 +37,13 @@ FOOTER_ROWS_POOLED = 3
 SIGNS = {OLD_KEYS: "v", OLD_GENERATION: "G", NEVER: "?", NO_DATA: "╱", SELF: "\\"}
 
 
-# Of one subject: generation, heartbeat and key version, and when that was reported. A plain tuple: there are n² comparisons a frame.
+# (generation, heartbeat, key version, report time). A plain tuple, because each frame makes n² comparisons.
 Newest = tuple[int, int, int, int]
 _UNHEARD = (-1, -1, 0)
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The matrix; rows and columns are pooled to their worst cell when the pane is too small, and the legend says so."""
+    """Return the lag matrix and its legend. In a small pane, each cell shows the worst of several pairs."""
     nodes = by_side(view, view.nodes)
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
@@ -52,7 +53,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     seams = len(found.groups) - 1 if height >= 12 else 0
     table = _lag_by_observer(view)
     room = height - len(head) - seams
-    # The words below give way to the matrix as long as that saves it from being pooled.
+    # Shrink the footer if that avoids pooling the matrix.
     spare = room - len(nodes)
     feet = 0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, room - 1)
     groups = _row_groups(found, max(1, room - feet))
@@ -69,7 +70,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _row_groups(found: Columns, room: int) -> list[tuple[NodeId, ...]]:
-    """Observers per row, never across a side."""
+    """Return the observers of each row. A row never spans two sides."""
     pool = 1
     while True:
         groups = [side[i : i + pool] for side in found.groups for i in range(0, len(side), pool)]
@@ -79,7 +80,7 @@ def _row_groups(found: Columns, room: int) -> list[tuple[NodeId, ...]]:
 
 
 def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
-    """observer -> subject -> heartbeats behind, or one of `SIGNS`. No row: no data."""
+    """Map observer and subject to the lag in heartbeats, or to a key of `SIGNS`. Omit observers without data."""
     newest = _newest_reports(view)
     interval = max(1, view.lab.gossip_interval_us) if view.lab is not None else 1
     table: dict[NodeId, dict[NodeId, int]] = {}
@@ -103,11 +104,11 @@ def _lag_by_observer(view: ClusterView) -> dict[NodeId, dict[NodeId, int]]:
 
 
 def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
-    """Subject -> the newest knowledge of it that any report holds, and the earliest report that holds it."""
+    """Map each subject to its newest reported state, with the time of the earliest report that has it."""
     reports = [node.state for node in view.nodes.values() if node.state is not None]
     nodes = tuple(view.nodes)
     heartbeats = zip(*(_heartbeats(state, nodes) for state in reports), strict=True)
-    # Within one life the newest heartbeat and the newest keys need not be in the same report.
+    # Within a generation, the newest heartbeat and the newest keys may be in different reports.
     versions = zip(*(_versions(state, nodes) for state in reports), strict=True)
     found = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
     return {
@@ -117,7 +118,7 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
 
 @keeps_last_answer_per_node
 def _heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
-    """Of each node: generation, heartbeat, and when that was reported, negative: of equal ones the earliest is the highest."""
+    """Return (generation, heartbeat, -report time) for each node. The negation makes `max` prefer earlier reports."""
     known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
     return tuple([known.get(node, _UNHEARD) for node in nodes])
 
@@ -154,7 +155,7 @@ def _line(
 def _lags(
     table: dict[NodeId, dict[NodeId, int]], group: Sequence[NodeId], side: Sequence[Sequence[NodeId]]
 ) -> list[int]:
-    """One value per column: the worst of all its pairs."""
+    """Return the worst lag in each column."""
     known = [table[node] for node in group if node in table]
     if not known:
         return [SELF if tuple(group) == tuple(subjects) else NO_DATA for subjects in side]
@@ -182,7 +183,7 @@ def _footer(
     width: int,
     feet: int,
 ) -> list[Row]:
-    """`feet` rows: whether cells are pooled, the largest lag in words, and what the signs mean, as far as there is room."""
+    """Return up to `feet` rows: a note on pooling, the largest lag, and the legend."""
     rows: list[Row] = []
     if feet > 1 and max(pooled_by) > 1:
         rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]}.", "dim"),))

@@ -1,4 +1,4 @@
-"""Gossip summary for the live screen: membership convergence, the largest heartbeat lag, and the spread of the newest rumor."""
+"""The Live screen's gossip summary: membership convergence, largest heartbeat lag, and spread of the newest rumor."""
 
 from __future__ import annotations
 

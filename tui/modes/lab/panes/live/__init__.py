@@ -1,1 +1,1 @@
-"""The panes of screen 1: the cluster as it is now."""
+"""The panes of the Live screen: nodes, suspicion, topology and metrics."""

@@ -1,7 +1,8 @@
-"""The node table: one row per node, grouped by side, truth and belief in one line.
+"""The NODES pane: one row per node, grouped by partition side.
 
-Law 1: columns are dropped from the right of their importance as the pane narrows; node, shape and letter always stand.
-Law 2: the cursor is always among the rows shown.
+Invariants:
+- A narrow pane drops the least important columns. The node name and role always stay.
+- The selected node is always visible.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ SHORT = {
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """A heading, then as many nodes as fit, the cursor's among them."""
+    """Return a heading and the nodes that fit, including the selected one."""
     shown = order(view, ui)
     if not shown:
         return fit([[(" waiting for the first node …", "dim")]], width, height)
@@ -71,9 +72,9 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def order(view: ClusterView, ui: UiState) -> list[NodeId]:
-    """The nodes in the order in which they stand on the screen (the cursor moves along it).
+    """Return the nodes that match the filter, in display order.
 
-    A filter that means none of them is about the lines of the log.
+    If none matches, the filter is taken to be for the log, and all nodes are returned.
     """
     state = ui.of(LabState)
     every = sorted_by_number(view.nodes)
@@ -110,10 +111,11 @@ def _heading(columns: Sequence[tuple[str, int]], ui: UiState, *, spelled: bool) 
     return [(f"   {'node':<5}{role}", "axis"), (names, "axis"), ("  fault", "axis")]
 
 
-class _Looks(NamedTuple):
-    """All that a node's row is drawn from besides the node itself.
+class _RowInputs(NamedTuple):
+    """The inputs of a node's row, other than the node itself.
 
-    `lag`: entries behind the highest commit index; None for the current leader, which trails only if its report is older.
+    `lag` is the number of entries behind the highest commit index. It is None for the current leader, which trails only
+    if its report is older.
     """
 
     state: str
@@ -157,7 +159,7 @@ def _body(
         style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
         lag = None if leader is not None and leader.node == name else top - _commit(node)
         note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
-        looks = _Looks(
+        looks = _RowInputs(
             states[name], suspicion.get(name, NO_EVIDENCE), threshold, lag, here, marked, style, ui.ascii, spelled, note
         )
         body.append((name, _row(node, looks, tuple(columns), width)))
@@ -180,13 +182,13 @@ def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], sid
 
 
 def suspicions(view: ClusterView) -> dict[NodeId, int]:
-    """The highest φ (tenths) that any running node holds about each."""
+    """Return the highest φ, in tenths, that any running node reports for each node."""
     nodes = tuple(view.nodes)
     columns = zip(*(phi_tenths(state, nodes) for state in reports(view)), strict=True)
     return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
 
 
-def _cells(node: NodeView, looks: _Looks) -> dict[str, Span]:
+def _cells(node: NodeView, looks: _RowInputs) -> dict[str, Span]:
     state = node.state
     hot = "bad" if looks.phi_tenths >= looks.threshold else "warn" if looks.phi_tenths >= looks.threshold / 2 else ""
     cells = {
@@ -222,7 +224,7 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
 
 
 @keeps_last_answer_per_node
-def _row(node: NodeView, looks: _Looks, columns: tuple[tuple[str, int], ...], width: int) -> Row:
+def _row(node: NodeView, looks: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
     pointer = (">" if looks.ascii else "▸") if looks.pointed else " "
     tick = ("+" if looks.ascii else "•") if looks.marked else " "
     pale = node.process != "up"
@@ -244,9 +246,9 @@ def _row(node: NodeView, looks: _Looks, columns: tuple[tuple[str, int], ...], wi
 
 
 def _fitting(note: Sequence[Span], room: int) -> Row:
-    """As many whole parts as there is room for: half a duration would be another one. The first in any case."""
+    """Keep the first part and as many further whole parts as fit, because a truncated duration would mislead."""
     kept = [*note]
-    while len(kept) > 1 and width_of(kept) - 1 > room:  # the blank behind the last one needs none
+    while len(kept) > 1 and width_of(kept) - 1 > room:  # ignore the trailing space
         kept.pop()
     return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
 
@@ -254,7 +256,7 @@ def _fitting(note: Sequence[Span], room: int) -> Row:
 def _trouble_of_node(
     view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
 ) -> list[Span]:
-    """What is wrong with it, worst first: the fault and how long it still lasts, or what it believes wrongly."""
+    """Return the fault column of a node: stale leadership or a stuck disk, then its faults and membership change."""
     spans: list[Span] = []
     if state == "stale":
         spans.append(("stale leader ", "stale"))
@@ -274,7 +276,7 @@ def _trouble_of_node(
 
 
 def pending_step(view: ClusterView, node: NodeId) -> str:
-    """What a change of the group that is under way has in store for a node; "" when nothing."""
+    """Return the node's part in a pending membership change, or ""."""
     if view.group is None:
         return ""
     group = view.group.membership
@@ -292,7 +294,7 @@ def _faults_by_node(view: ClusterView) -> dict[NodeId, list[FaultView]]:
     by_node: dict[NodeId, list[FaultView]] = {}
     for fault in view.faults.values():
         if fault.fault.kind == "cut" and split(view):
-            continue  # told by the side's heading
+            continue  # shown in the side's heading
         for target in fault.fault.targets:
             by_node.setdefault(target, []).append(fault)
     return by_node

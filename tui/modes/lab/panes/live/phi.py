@@ -1,8 +1,10 @@
-"""The suspicion matrix: one row per observer, one column per subject, both ordered by side.
+"""The PHI SUSPICION pane: a matrix with a row per observer and a column per subject, ordered by partition side.
 
-How to read it: a hot *column* is a silent node; a hot *row* is an observer that was itself paused; hot off-diagonal *blocks* are a
-cut. Law 1: an observer that is dead or paused has no data, and is hatched, never zero.
-Law 2: what does not fit is pooled by its maximum, and the pane says so: a conviction is never averaged away.
+A hot column is a silent node, a hot row is an observer that was paused, and hot off-diagonal blocks are a partition.
+
+Invariants:
+- An observer that is down or paused is hatched, never shown as zero.
+- Pooled cells show the maximum, so a suspicion is never averaged away.
 """
 
 from __future__ import annotations
@@ -28,13 +30,13 @@ LABEL_CELLS = 4
 WIDE_NODES_MAX = 16
 NUMBER_CELLS_MIN, NUMBER_CELLS_MAX = 4, 6  # width of a column that shows φ as a number
 FOOTER_ROWS = 5  # legend, current suspicions and three verdicts
-# Two cells per pair: shape says the level again, for those who see no colour; from the eighth on it is a conviction.
+# The glyph for each level, so that the matrix is readable without colour. Level 8 is the threshold.
 WIDE = ("  ", " ·", "··", "░░", "░░", "▒▒", "▒▒", "▓▓", "██", "██")
 WIDE_ASCII = ("  ", " .", "..", "--", "--", "++", "++", "%%", "##", "##")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """Matrix, then legend and verdicts in the lines left."""
+    """Return the matrix, then the legend and the verdicts that fit."""
     order = by_side(view, view.nodes)
     if not order or height < 3:
         return fit([[(" no nodes yet", "dim")]], width, height)
@@ -55,12 +57,12 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def level(phi_tenths: int, threshold: float) -> int:
-    """φ as one of ten levels; the eighth is the threshold."""
+    """Map φ to a level from 0 to 9, where 8 is the threshold."""
     return int(min(LEVELS - 1, phi_tenths * 8 / (10 * threshold))) if phi_tenths > 0 else 0
 
 
 def matrix(view: ClusterView, order: list[NodeId], pool: int = 1) -> list[tuple[int, ...]]:
-    """Levels by observer and subject, or the highest of so many subjects; `NO_DATA` and `SELF` where there is none."""
+    """Return levels (or `NO_DATA`, `SELF`) by observer and subject, taking the maximum of each `pool` subjects."""
     threshold = view.lab.threshold if view.lab else 8.0
     subjects = tuple(order)
     grid: list[tuple[int, ...]] = []
@@ -69,7 +71,7 @@ def matrix(view: ClusterView, order: list[NodeId], pool: int = 1) -> list[tuple[
         if node.process == "up" and node.state is not None:
             grid.append(_levels(node.state, subjects, threshold, pool))
         else:
-            grid.append(_across([SELF if subject == observer else NO_DATA for subject in order], pool))
+            grid.append(_pool_columns([SELF if subject == observer else NO_DATA for subject in order], pool))
     return grid
 
 
@@ -77,16 +79,16 @@ def matrix(view: ClusterView, order: list[NodeId], pool: int = 1) -> list[tuple[
 def _levels(state: NodeState, subjects: tuple[NodeId, ...], threshold: float, pool: int) -> tuple[int, ...]:
     levels = [NO_DATA if tenths < 0 else level(tenths, threshold) for tenths in phi_tenths(state, subjects)]
     levels[subjects.index(state.node)] = SELF
-    return _across(levels, pool)
+    return _pool_columns(levels, pool)
 
 
-def _across(line: list[int], pool: int) -> tuple[int, ...]:
-    """The maximum of every `pool` neighbours."""
+def _pool_columns(line: list[int], pool: int) -> tuple[int, ...]:
+    """Return the maximum of each `pool` adjacent values."""
     return tuple(line if pool == 1 else [max(line[x : x + pool]) for x in range(0, len(line), pool)])
 
 
 def _number_matrix(view: ClusterView, ui: UiState, order: list[NodeId], cells: int, *, spaced: bool) -> list[Row]:
-    """Draw φ as numbers in columns of `cells` cells, with a line between sides. `spaced` adds a blank row after each observer."""
+    """Draw φ as numbers in columns `cells` wide. `spaced` adds a blank row after each observer."""
     sides = [view.nodes[node].side for node in order]
     seams = [("|" if ui.ascii else "│") if x and sides[x] != sides[x - 1] else "" for x in range(len(order))]
 
@@ -119,21 +121,20 @@ def _numbers(view: ClusterView, ui: UiState, observer: NodeId, subjects: tuple[N
         if subject == observer or tenths < 0:
             spans.append(_cell(SELF if subject == observer else NO_DATA, ui))
         else:
-            style = (
-                "badge.bad"
-                if tenths >= 10 * threshold
-                else "warn"
-                if tenths >= 5 * threshold
-                else ""
-                if tenths >= 10
-                else "dim"
-            )
-            spans.append((phi_text(tenths).rjust(3), style))
+            spans.append((phi_text(tenths).rjust(3), _number_style(tenths, threshold)))
     return spans
 
 
+def _number_style(tenths: int, threshold: float) -> str:
+    if tenths >= 10 * threshold:
+        return "badge.bad"
+    if tenths >= 5 * threshold:
+        return "warn"
+    return "" if tenths >= 10 else "dim"
+
+
 def _two_cell_matrix(view: ClusterView, ui: UiState, order: list[NodeId]) -> list[Row]:
-    """Two cells per pair, names on both axes, a line between the sides."""
+    """Draw φ as shades, two cells per pair, with a line between sides."""
     state = ui.of(LabState)
     sides = [view.nodes[node].side for node in order]
     seam = "│" if not ui.ascii else "|"
@@ -162,11 +163,11 @@ def _cell(value: int, ui: UiState) -> Span:
 
 
 def _half_block_matrix(view: ClusterView, ui: UiState, order: list[NodeId], width: int, height: int) -> list[Row]:
-    """Half blocks: one column per subject, two observers per row; pooled when even that is too large."""
+    """Draw φ as half blocks, two observers per row, pooling nodes if necessary."""
     columns_room = width - LABEL_CELLS
     lines_room = max(1, height - 2)
     pool = max(-(-len(order) // max(1, columns_room)), -(-len(order) // (2 * lines_room)), 1)
-    grid = _down(matrix(view, order, pool), pool)
+    grid = _pool_rows(matrix(view, order, pool), pool)
     firsts = order[::pool]
     blank = " " * LABEL_CELLS
     tens = "".join(node[1:].rjust(2)[0] for node in firsts)
@@ -181,8 +182,8 @@ def _half_block_matrix(view: ClusterView, ui: UiState, order: list[NodeId], widt
     return body
 
 
-def _down(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
-    """The maximum of every `pool` observers."""
+def _pool_rows(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
+    """Return the maximum of each `pool` adjacent rows."""
     return (
         grid
         if pool == 1
@@ -191,7 +192,7 @@ def _down(grid: list[tuple[int, ...]], pool: int) -> list[tuple[int, ...]]:
 
 
 def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[Span]:
-    """Neighbours of one look become one span."""
+    """Draw two observers in one row, merging adjacent cells of the same style."""
     spans: list[Span] = []
     text = ""
     style = ""
@@ -230,7 +231,7 @@ def _suspicions_and_verdicts(view: ClusterView, ui: UiState, width: int) -> list
 
 
 def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row:
-    """The scale, and as many of its explanations as fit."""
+    """Return the scale and as many explanations as fit."""
     threshold = view.lab.threshold if view.lab else 8.0
     detector = view.lab.detector if view.lab else ""
     marks = WIDE_ASCII if ui.ascii else WIDE
@@ -250,9 +251,9 @@ def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row
 
 
 def _convicted(view: ClusterView, width: int) -> Row:
-    """Who is held for dead now, and by whom: those whom most others convict."""
+    """Name the nodes that the most observers suspect, and those observers."""
     by: dict[NodeId, list[NodeId]] = {}
-    for observer, subjects in _held_for_dead(view).items():
+    for observer, subjects in _suspects_by_observer(view).items():
         for subject in subjects:
             by.setdefault(subject, []).append(observer)
     if not by:
@@ -266,8 +267,8 @@ def _convicted(view: ClusterView, width: int) -> Row:
     return ((next((form for form in forms if len(form) <= width), forms[-1]), "warn"),)
 
 
-def _held_for_dead(view: ClusterView) -> dict[NodeId, list[NodeId]]:
-    """Whom each running node holds for dead: what its last report says, and its verdicts since then."""
+def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
+    """Map each running node to the peers it suspects, from its last report and its later verdicts."""
     told = {state.node: state for state in reports(view)}
     held = {observer: list(convicted(state)) for observer, state in told.items()}
     for verdict in view.verdicts:
@@ -283,9 +284,9 @@ def _names_or_count(nodes: list[NodeId], names_max: int) -> str:
 
 
 def _next_conviction(view: ClusterView, ui: UiState, width: int) -> Row:
-    """Who will be convicted next, if its silence goes on."""
+    """Name the next node to be suspected if it stays silent."""
     best: tuple[int, int, NodeId, NodeId] | None = None
-    held = _held_for_dead(view)
+    held = _suspects_by_observer(view)
     for state in reports(view):
         age = state_age_us(view, state)
         for belief in suspected(state):
@@ -303,7 +304,7 @@ def _next_conviction(view: ClusterView, ui: UiState, width: int) -> Row:
 
 
 def _verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
-    """One that is over says how long ago it was: it must not be taken for a part of what happens now."""
+    """Describe a verdict. One that no longer holds is shown with its age."""
     ago = f"{duration(lab_us(view, view.now_us) - lab_us(view, verdict.at_us))} ago"
     if not verdict.convicted:
         return [(f" {verdict.observer} cleared {verdict.subject} {ago}", "dim")]
@@ -322,7 +323,7 @@ def _verdict(view: ClusterView, verdict: VerdictView) -> list[Span]:
 
 
 def _still_holds(view: ClusterView, verdict: VerdictView) -> bool:
-    """Whether the observer still holds the subject for dead; its last report may be older than the verdict."""
+    """Return whether the observer still suspects the subject. Its last report may predate the verdict."""
     observer = view.nodes.get(verdict.observer)
     state = observer.state if observer is not None else None
     return state is not None and (state.at_us <= verdict.at_us or verdict.subject in convicted(state))

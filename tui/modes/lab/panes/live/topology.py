@@ -1,8 +1,4 @@
-"""The cluster as a picture: nodes on a ring (or a grid) per side, the cut as a seam between them, lost messages counted each way.
-
-Law 1: position says the side: nodes that cannot hear each other never stand in one ring.
-Law 2: the leader's links are drawn only where they work; a direction that is cut is named as an arrow.
-"""
+"""The TOPOLOGY pane: a ring or grid of nodes per partition side, the leader's working links, and dropped messages."""
 
 from __future__ import annotations
 
@@ -27,7 +23,7 @@ MARGIN_CELLS = 3
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The picture, with one caption line per row of sides below it."""
+    """Return the diagram, a caption under each side, and notes on dropped messages."""
     if not view.nodes or height < 3 or width < 12:
         return fit([[(" no nodes yet", "dim")]], width, height)
     notes = _notes(view, ui, width)[: max(0, height - 4)]
@@ -44,7 +40,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _left_edge(number: int, sides: Sequence[tuple[NodeId, ...]], width: int) -> int:
-    """Where side `number` begins: room by the number of nodes, but never too little to write in."""
+    """Return the first column of side `number`. Larger sides get more room."""
     weights = [max(2.0, math.sqrt(len(side)) * 2) for side in sides]
     return round(width * sum(weights[:number]) / sum(weights))
 
@@ -64,7 +60,7 @@ def _places(ui: UiState, sides: Sequence[tuple[NodeId, ...]], canvas: Canvas) ->
 
 
 def _ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
-    """The first node on top, then clockwise."""
+    """Place the nodes clockwise on a ring, starting at the top."""
     middle_x = left + (width - 1) / 2
     middle_y = (height - 1) / 2
     radius_x = max(0.0, width / 2 - MARGIN_CELLS)
@@ -79,7 +75,7 @@ def _ring(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[
 
 
 def _grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[NodeId, Place]:
-    """Row by row, as square as the room allows."""
+    """Place the nodes row by row."""
     cell = 5
     across = max(1, min(len(side), (width - 2) // cell))
     down = -(-len(side) // across)
@@ -94,7 +90,7 @@ def _grid(side: tuple[NodeId, ...], left: int, width: int, height: int) -> dict[
 def _links(
     view: ClusterView, ui: UiState, canvas: Canvas, places: dict[NodeId, Place], states: dict[NodeId, str]
 ) -> None:
-    """From every leader to whom it can reach: solid dots while both ends live, broken ones where messages are spoilt."""
+    """Draw a line from each leader to the running nodes it reaches: dots if healthy, tildes if degraded."""
     if len(view.nodes) > LINKS_MAX:
         return
     cuts = cut_links(view)
@@ -125,24 +121,23 @@ def _draw_cut(ui: UiState, canvas: Canvas, x: int) -> None:
 def _node(
     view: ClusterView, ui: UiState, canvas: Canvas, node: NodeId, state: str, place: Place, *, small: bool
 ) -> None:
-    """Its shape stands exactly at its place, its name behind it."""
+    """Draw a node's glyph at `place`, followed by its name."""
     lab_state = ui.of(LabState)
     x = min(place[0], canvas.width - (1 if small else 1 + len(node)))
     canvas.put(x, place[1], shape(state, ui.ascii), state)
-    style = (
-        "cursor"
-        if node == lab_state.cursor
-        else "marked"
-        if node in lab_state.marked
-        else side_style(view.nodes[node].side)
-    )
+    if node == lab_state.cursor:
+        style = "cursor"
+    elif node in lab_state.marked:
+        style = "marked"
+    else:
+        style = side_style(view.nodes[node].side)
     canvas.put(x + 1, place[1], node[1:] if small else node, style)
 
 
 def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int) -> Row:
-    """Under each side: its letter, its voters, its verdict."""
+    """Return a row with each side's letter, voter count and quorum status."""
     canvas = Canvas(width, 1)
-    free = 0  # from here on nothing is written yet
+    free = 0  # the first unused column
     shown = [quorum for quorum, side in zip(quorums(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
         word = quorum.word
@@ -167,7 +162,7 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
 
 
 def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
-    """Messages dropped between sides since these parted, and directions that are cut alone."""
+    """Return the counts of messages dropped between sides, and the links that are blocked one way."""
     arrow, cross = (">", "X") if ui.ascii else ("→", "╳")
     notes: list[Row] = []
     dropped = dropped_between_sides(view) if split(view) else {}

@@ -1,1 +1,1 @@
-"""The panes of screen 2: logs, leaders, and how far the followers are."""
+"""The panes of the Raft screen: logs, leader terms and replication progress."""

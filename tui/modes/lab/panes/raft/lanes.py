@@ -1,8 +1,9 @@
-"""Log lanes: one row per voter, one cell per entry, drawn as the last digit of the entry's term.
+"""The RAFT LOGS pane: a lane per voter and a cell per entry, showing the last digit of the entry's term.
 
-Law 1: a column is an index, the same in every lane, up to that lane's commit mark; the mark takes one cell of its own.
-Law 2: `!` is computed, never guessed (`logcells.doomed_from`).
-Law 3: `ui.scroll` counts entries back from the newest; the window moves by tens, so that the lanes stand still while they grow.
+Invariants:
+- A column is the same log index in every lane, up to that lane's commit mark, which takes one cell.
+- `!` marks only entries that conflict with the current leader's log.
+- `ui.scroll` counts entries back from the newest. The window moves in steps of ten, so growing lanes stay still.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from tui.widgets.drawing.spans import count, duration, fit, width_of, window_aro
 from tui.widgets.log_cells import COMMIT_MARK, entry_spans, first_overwritten_index, term_style
 
 STEP = 10
-LEAST_CELLS = 4  # a lane of which fewer are in the window, none of them committed, is shown by its end
+LEAST_CELLS = 4  # a lane with fewer visible entries, none committed, shows its tail instead
 TAIL_CELLS = 8  # entries shown of a lane that ends before the window
 # The columns to the right of the lanes: key, width, and the minimum pane width at which each is shown.
 COLUMNS = (("next", 6, 100), ("match", 6, 48), ("vote", 5, 70), ("timer", 14, 48))
@@ -30,7 +31,7 @@ HEADINGS = {"next": "next", "match": "match", "vote": "vote", "timer": "lease / 
 
 
 class _Layout(NamedTuple):
-    """Where things stand in one drawing: cells left of the lanes, cells of the lanes, and the index of the first cell."""
+    """The layout of one frame: `left` cells of labels, then `cells` entries starting at log index `first`."""
 
     left: int
     cells: int
@@ -42,7 +43,7 @@ class _Layout(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The pane. A cut is drawn as a line between the lanes of its sides when `ui.of(LabState).order` is "side"."""
+    """Return the index axis, the lanes and the legend. When sorted by side, a line separates the sides."""
     state = ui.of(LabState)
     voters = voters_of(view)
     if not voters:
@@ -75,7 +76,7 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
 
 
 def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
-    """What the leader of each voter's side believes of it: on a cut-off side that is the stale one."""
+    """Return each voter's progress as tracked by the leader of its side, which may be stale."""
     found: dict[NodeId, PeerProgress] = {}
     for side in sorted({view.nodes[v].side for v in voters}):
         leader = leader_of_side(view, side)
@@ -85,7 +86,7 @@ def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerP
 
 
 def _axis(frame: _Layout) -> list[list[Span]]:
-    """The indexes above the lanes, and a tick under each."""
+    """Return the rows of log indexes and tick marks above the lanes."""
     numbers = [" "] * frame.cells
     ticks = [" "] * frame.cells
     for index in range(-(-frame.first // STEP) * STEP, frame.first + frame.cells, STEP):
@@ -107,7 +108,7 @@ def _axis(frame: _Layout) -> list[list[Span]]:
 
 
 def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) -> list[NodeId | int]:
-    """The lanes from top to bottom; a number is the line that opens that side of the cut."""
+    """Return the rows from top to bottom: a node for a lane, or a side number for a separator."""
     lab_state = ui.of(LabState)
     states = {v: view.nodes[v].state for v in voters}
 
@@ -137,7 +138,7 @@ def _line(view: ClusterView, ui: UiState, line: NodeId | int, frame: _Layout) ->
 
 
 def _cut_line(view: ClusterView, side: int, frame: _Layout) -> list[Span]:
-    """The seam above a side, with what that side is worth."""
+    """Draw the separator above a side, with its quorum status."""
     here = [v for v in voters_of(view) if view.nodes[v].side == side]
     alive = [v for v in here if running(view.nodes[v])]
     verdict = "has a quorum" if len(alive) >= quorum_of(view) else f"needs {quorum_of(view)}"
@@ -171,7 +172,7 @@ def _lane(view: ClusterView, ui: UiState, name: NodeId, frame: _Layout) -> list[
 
 
 def _far_behind(state: NodeState, frame: _Layout, *, ascii: bool) -> list[Span]:
-    """A lane that ends left of the first column: its last entries behind an arrow, and where they stand."""
+    """Draw the last entries of a log that ends before the visible window."""
     if not state.last_index:
         return [("empty log"[: frame.cells], "dim")]
     where = f" ends at {state.last_index}"
@@ -214,7 +215,7 @@ def _figures(view: ClusterView, node: NodeView, frame: _Layout) -> dict[str, Spa
 
 
 def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
-    """Leaders: since a quorum answered. Followers: until they campaign. Processes that do not run: since when."""
+    """Return the time since quorum contact (leader), until the election timeout (follower), or since stopping."""
     if node.process == "paused":
         return f"paused {duration(time_in_process_state(view, node))}", "paused"
     if node.process == "down":
@@ -233,7 +234,7 @@ def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
 
 
 def _legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
-    """How to read a lane, and how many nodes keep no log."""
+    """Return the legend, with the number of observers if there is room."""
     leader = present_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))
     roomy = width >= 100

@@ -1,7 +1,7 @@
-"""The followers as their leader sees them: next and match index, state, age of the last answer, and how far behind.
+"""The REPLICATION pane: each follower's match index, next index, lag and last acknowledgement.
 
-Law 1: every figure is the leader's own belief; what is true of the follower's process stands beside it.
-Law 2: the entries a majority holds are what can commit: `✓` marks the followers that count towards it.
+The values are the leader's view; the glyph and cause show the follower's actual state. `✓` marks followers that have
+all committed entries.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from tui.widgets.drawing.spans import bar, count, duration, fit, window_around
 BAR_CELLS_MAX = 24
 FIXED_CELLS = 52
 CAUSE_CELLS = 22
-NARROW = FIXED_CELLS + CAUSE_CELLS  # below it next index and state give way to the cause
-# Lags are drawn against the worst of them, but never against less: three entries behind is not a full bar.
+NARROW = FIXED_CELLS + CAUSE_CELLS  # narrower panes omit the next index and the state
+# The minimum scale of the lag bars, so that a lag of three entries does not fill one.
 LAG_SCALE_LEAST = 20
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The present leader's table, then those of stale leaders while there is room."""
+    """Return the current leader's table, then those of stale leaders if they fit."""
     leader = present_leader(view)
     if leader is None:
         return fit([[("No leader, so no replication.", "warn")]], width, height, ascii=ui.ascii)
@@ -96,7 +96,7 @@ def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
 
 
 def _lag(leader: NodeState, peer: PeerProgress) -> int | None:
-    """None for a follower of which its leader knows nothing yet: a new one takes nobody's word but the follower's own."""
+    """Return a follower's lag in entries, or None if the leader does not know its match index yet."""
     return None if leader.last_index and not peer.match_index else leader.last_index - peer.match_index
 
 

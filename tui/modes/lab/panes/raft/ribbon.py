@@ -1,7 +1,6 @@
-"""Who led when: the terms and leaders of the lab as a ribbon, with the gaps in which nobody led.
+"""The LEADERS pane: a timeline of leader terms and the gaps between them.
 
-Law 1: a reign is what nodes announced and the supervisor confirmed by processes; the ribbon adds only whether the last leader still runs.
-Law 2: a gap is never rounded away: a cell that touches one shows it.
+A gap is never rounded away: it takes at least one cell.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ from tui.widgets.log_cells import term_style
 
 WINDOW_LEAST_US = 30 * SECOND_US
 WINDOW_MOST_US = 600 * SECOND_US
-# So many of the newest reigns decide how far back the ribbon reaches.
+# The timeline reaches back far enough to show this many leader terms.
 REIGNS_SHOWN = 6
 
 
 class Gap(NamedTuple):
-    """A stretch without a leader; `ended_us` 0 while it lasts. `before` is the term that ended it, 0 while it lasts."""
+    """A period without a leader. `before` is the term that ended it. `ended_us` and `before` are 0 while it lasts."""
 
     began_us: Micros
     ended_us: Micros
@@ -32,7 +31,7 @@ class Gap(NamedTuple):
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
-    """The ribbon (1 row), its time axis (from 3 rows on), and the reigns, newest first."""
+    """Return the timeline, then its axis, a summary and the newest leader terms if they fit."""
     if view.lab is None:
         return fit([[("The lab is starting.", "dim")]], width, height, ascii=ui.ascii)
     gaps = gaps_of(view)
@@ -43,17 +42,17 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         drawn.append(_summary(view, gaps))
     room = height - len(drawn)
     if height >= 3 and room > 0:
-        drawn += [_reign(view, reign, gaps) for reign in reversed(view.reigns[-room:])]
+        drawn += [_term_row(view, reign, gaps) for reign in reversed(view.reigns[-room:])]
     return fit(drawn, width, height, ascii=ui.ascii)
 
 
 def gaps_of(view: ClusterView) -> list[Gap]:
-    """Every stretch without a leader, from the opening of the lab on (or the oldest reign still known)."""
+    """Return the periods without a leader since the lab started, or since the oldest retained term."""
     zero = view.lab.at_us if view.lab is not None else 0
     reigns = view.reigns
     if not reigns:
         return [Gap(zero, 0, 0)]
-    # Reigns are bounded: before the oldest one kept, nobody knows, unless it is the first.
+    # The history is bounded, so the gap before the oldest term is known only if no term was dropped.
     oldest_known = len(reigns) < LEADER_TERMS_MAX and zero < reigns[0].began_us
     gaps = [Gap(zero, reigns[0].began_us, reigns[0].term)] if oldest_known else []
     gaps += [
@@ -67,7 +66,7 @@ def gaps_of(view: ClusterView) -> list[Gap]:
 
 
 def _time_shown(view: ClusterView) -> Micros:
-    """How much time the ribbon shows: enough for the newest reigns, in steps so that it does not creep."""
+    """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero = view.lab.at_us if view.lab is not None else 0
     lived = view.now_us - zero
     since = view.now_us - view.reigns[-min(REIGNS_SHOWN, len(view.reigns))].began_us if view.reigns else lived
@@ -92,29 +91,27 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     for reign in view.reigns:
         end = reign.ended_us or view.now_us
         if end > first:
-            _paint_reign(
+            _paint_term(
                 view, reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells, ascii=ascii
             )
     for gap in gaps:
         end = gap.ended_us or view.now_us
         if end > first:
             _paint_gap(gap, end, paint, column(gap.began_us), column(end), ascii=ascii)
-    for reign in view.reigns:  # names last: a gap of one cell must not eat the first letter of what follows it
+    for reign in view.reigns:  # draw labels last, so that a gap cannot overwrite their first character
         end = reign.ended_us or view.now_us
         if end > first:
             _write_name(reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells)
     return [(head, "axis"), *_merge_spans(paint), (tail, "axis")]
 
 
-def _paint_reign(
-    view: ClusterView, reign: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool
-) -> None:
+def _paint_term(view: ClusterView, reign: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool) -> None:
     style = term_style(reign.term)
     node = view.nodes.get(reign.node)
     for cell in range(start, stop):
         paint[cell] = ("=" if ascii else "━", style)
     if not reign.ended_us and node is not None and not running(node):
-        # It still reigns in its own mind; nobody hears it.
+        # The node still has the leader role, but its process is not running.
         share = max(
             1, min(stop - start, (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - reign.began_us))
         )
@@ -164,22 +161,22 @@ def _axis(view: ClusterView, width: int) -> list[Span]:
 
 
 def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
-    """The bill: how many leaders, and how long nobody led."""
+    """Summarize the number of leader terms and the time without a leader."""
     lost = [(gap.ended_us or view.now_us) - gap.began_us for gap in gaps]
     leaders = count(len(view.reigns), "leader term")
     if not view.reigns:
         return [(f"No leader yet, {duration(sum(lost))} after start", "warn")]
     if not lost:
         return [(f"{leaders}, never without a leader", "good")]
-    bill = (
+    totals = (
         f"{leaders}, {count(len(lost), 'gap')}: {duration(sum(lost))} without a leader, longest {duration(max(lost))}"
     )
     if gaps[-1].ended_us == 0:
-        return [(f"No leader for {duration(lost[-1])}", "bad"), (f" · {bill}", "dim")]
-    return [(bill, "dim")]
+        return [(f"No leader for {duration(lost[-1])}", "bad"), (f" · {totals}", "dim")]
+    return [(totals, "dim")]
 
 
-def _reign(view: ClusterView, reign: LeaderTerm, gaps: list[Gap]) -> list[Span]:
+def _term_row(view: ClusterView, reign: LeaderTerm, gaps: list[Gap]) -> list[Span]:
     before = next((gap for gap in gaps if gap.before == reign.term), None)
     lasted = duration((reign.ended_us or view.now_us) - reign.began_us)
     spans: list[Span] = [
