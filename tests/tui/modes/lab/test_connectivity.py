@@ -1,4 +1,4 @@
-"""The arithmetic of quorums and cuts."""
+"""Leaders, quorums and reachability."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def test_the_present_leader_is_that_of_the_highest_term() -> None:
     assert not has_quorum_contact(view, stale)
 
 
-def test_a_dead_leader_leads_no_more_and_a_frozen_one_does() -> None:
+def test_crashed_leader_is_dropped_and_paused_leader_is_kept() -> None:
     view = sample.healthy()
     frozen = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "paused", 1, 1, "SIGSTOP"))
     dead = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "down", 1, 1, "SIGKILL"))

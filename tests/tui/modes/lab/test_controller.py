@@ -16,7 +16,7 @@ from tui.shell.store import Store
 
 
 class RecordingDashboard:
-    """What keys asked of the dashboard, in order."""
+    """Records the controller's calls to the dashboard, in order."""
 
     def __init__(self) -> None:
         self.sent: list[str] = []
@@ -120,18 +120,18 @@ class Bench:
     ],
     ids=lambda value: "-".join(value) if isinstance(value, tuple) else value,
 )
-def test_target_then_verb(keys: tuple[str, ...], text: str) -> None:
+def test_key_sends_command_for_target(keys: tuple[str, ...], text: str) -> None:
     dashboard = Bench().press(*keys)
     assert dashboard.sent == [text]
     assert dashboard.said == []
 
 
 @pytest.mark.parametrize(("frozen", "text"), [(False, "freeze"), (True, "resume")])
-def test_the_same_key_freezes_the_world_and_lets_it_go_on(frozen: bool, text: str) -> None:
+def test_freeze_key_toggles(frozen: bool, text: str) -> None:
     assert Bench(replace(healthy(), frozen=frozen)).press("f").sent == [text]
 
 
-def test_who_waits_for_a_leader_takes_it_back_with_the_same_key() -> None:
+def test_freeze_on_leader_key_cancels() -> None:
     assert Bench(replace(healthy(), until="role leader")).press("F").sent == ["resume"]
 
 
@@ -164,7 +164,7 @@ OWN_ACTIONS = [action for action in MODES.actions if isinstance(MODES.action_own
     [a for a in OWN_ACTIONS if a.name not in NOWHERE_TO_GO],
     ids=lambda a: a.name,
 )
-def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
+def test_every_action_has_a_handler(action: Action) -> None:
     recording = action.who == "replay"
     bench = Bench(session=FakePlayback([lab(5, 5), *up(5)]), mode="REPLAY" if recording else "LIVE", paused=True)
     view, ui = bench.store.view, bench.store.ui
@@ -184,7 +184,7 @@ def test_every_action_of_the_table_is_done_by_something(action: Action) -> None:
 # ---- previews -------------------------------------------------------------------------------------------------------
 
 
-def test_a_cut_is_shown_before_it_is_made() -> None:
+def test_partition_is_previewed() -> None:
     bench = Bench()
     assert bench.press("p").sent == []
     assert bench.preview == (
@@ -194,7 +194,7 @@ def test_a_cut_is_shown_before_it_is_made() -> None:
     assert bench.tones == ("hint", "caution")
 
 
-def test_a_preview_counts_the_cuts_there_are() -> None:
+def test_preview_includes_existing_partitions() -> None:
     view = Bench(mock_up()).store.view
     bench = Bench(view, cursor="n1", marked=("n1", "n2"))
     bench.press("p")
@@ -202,28 +202,28 @@ def test_a_preview_counts_the_cuts_there_are() -> None:
     assert "n3★ n5 n6 n7 n8  5 of 9 voters: quorum, keeps its leader" in bench.preview[0] + bench.preview[1]
 
 
-def test_the_dead_and_the_frozen_do_not_count_for_a_quorum() -> None:
+def test_crashed_and_paused_nodes_do_not_count_for_quorum() -> None:
     bench = Bench(no_leader(), marked=("n1",))
     bench.press("p")
     assert bench.preview[0] == "A  n2 n3 n4 n5  1 of 5 voters: no quorum, cannot commit"
 
 
 @pytest.mark.parametrize(("rate", "digits"), [("64kb/s", "64,000"), ("8Mb/s", "8,000,000"), ("8Mbps", "1,000,000")])
-def test_a_rate_is_shown_in_bytes_before_it_is_given(rate: str, digits: str) -> None:
+def test_throttle_preview_shows_bytes(rate: str, digits: str) -> None:
     bench = Bench()
     bench.press("colon")
     bench.type(f"throttle n1 {rate}")
     assert f" {digits} bytes per second" in bench.preview[0]
 
 
-def test_a_proposed_cut_can_be_edited() -> None:
+def test_proposed_partition_can_be_edited() -> None:
     bench = Bench()
     bench.press("p", "e")
     assert bench.prompt == "partition n3,n4 | rest"
     assert bench.press("enter").sent == ["partition n3,n4 | rest"]
 
 
-def test_a_cut_of_everyone_is_refused_in_one_line() -> None:
+def test_partition_of_all_nodes_is_rejected() -> None:
     dashboard = Bench(marked=("n1", "n2", "n3", "n4", "n5")).press("p")
     assert dashboard.sent == []
     assert dashboard.said == ["'rest' is empty: every node is already named"]
@@ -232,7 +232,7 @@ def test_a_cut_of_everyone_is_refused_in_one_line() -> None:
 # ---- blast radius ---------------------------------------------------------------------------------------------------
 
 
-def test_what_loses_the_quorum_is_confirmed_with_its_consequence() -> None:
+def test_quorum_loss_needs_confirmation() -> None:
     dashboard = Bench(marked=("n1", "n2", "n3")).press("x")
     assert dashboard.sent == []
     ((text, sentence, typed),) = dashboard.confirmed
@@ -240,7 +240,7 @@ def test_what_loses_the_quorum_is_confirmed_with_its_consequence() -> None:
     assert "2 of 5 voters" in sentence
 
 
-def test_a_cut_that_leaves_a_quorum_acts_at_once() -> None:
+def test_partition_that_keeps_quorum_needs_no_confirmation() -> None:
     assert Bench().press("p", "enter").confirmed == []
 
 
@@ -250,7 +250,7 @@ def test_reset_is_confirmed() -> None:
     assert dashboard.confirmed[0][0] == "reset"
 
 
-def test_wiping_wants_the_nodes_name() -> None:
+def test_wipe_requires_typed_node_name() -> None:
     bench = Bench()
     bench.press("colon")
     bench.type("wipe n3")
@@ -260,7 +260,7 @@ def test_wiping_wants_the_nodes_name() -> None:
 
 
 @pytest.mark.parametrize("keys", [("x",), ("p",), ("i",), ("g",), ("d",), ("c",), ("k",), ("R",)], ids="".join)
-def test_a_disarmed_keyboard_does_no_harm(keys: tuple[str, ...]) -> None:
+def test_disarmed_keyboard_injects_no_faults(keys: tuple[str, ...]) -> None:
     bench = Bench(armed=False)
     dashboard = bench.press(*keys, "enter")
     assert dashboard.sent == []
@@ -285,7 +285,7 @@ def test_disarming_and_arming_again() -> None:
     assert Bench().press("exclamation_mark", "x", "exclamation_mark", "x").sent == ["crash n1"]
 
 
-def test_an_observer_asks_nothing() -> None:
+def test_observer_sends_no_commands() -> None:
     bench = Bench(observer=True)
     dashboard = bench.press("x", "i", "p", "H", "u", "f", "exclamation_mark")
     bench.press("colon")
@@ -325,7 +325,7 @@ def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:
     assert bench.store.ui.follow
 
 
-def test_pages_go_through_the_log_also_from_the_nodes_and_else_through_what_is_chosen() -> None:
+def test_page_keys_scroll_log_or_focused_pane() -> None:
     bench = Bench(mock_up())
     bench.press("pageup")
     assert (bench.store.ui.follow, bench.store.ui.scroll) == (False, 0)
@@ -333,11 +333,11 @@ def test_pages_go_through_the_log_also_from_the_nodes_and_else_through_what_is_c
     assert (bench.store.ui.follow, bench.store.ui.scroll) == (True, 10)
 
 
-def test_a_dot_gives_the_last_command_again() -> None:
+def test_dot_repeats_last_command() -> None:
     assert Bench().press("i", "down", "full_stop").sent == ["isolate n1", "isolate n1"]
 
 
-def test_a_dot_before_any_command_says_so() -> None:
+def test_dot_without_previous_command_reports_error() -> None:
     dashboard = Bench().press("full_stop")
     assert dashboard.sent == []
     assert len(dashboard.said) == 1

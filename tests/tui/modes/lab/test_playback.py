@@ -1,4 +1,4 @@
-"""The keys of a recording: run, pause, step, seek, begin again."""
+"""The replay keys: play, pause, step, seek and search."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def running(bench: Bench) -> int:
     return sum(node.process == "up" for node in bench.store.view.nodes.values())
 
 
-def test_a_recording_is_stepped_and_sought() -> None:
+def test_step_and_seek_move_the_position() -> None:
     bench, _ = replay()
     seen = []
     for key in ("right", "right", "left", "shift+right", "end", "shift+left", "home"):
@@ -49,7 +49,7 @@ def test_n_and_capital_n_go_from_chapter_to_chapter_and_to_the_ends() -> None:
     assert bench.store.ui.paused, "one reads what a chapter says"
 
 
-def test_enter_on_a_chosen_line_of_the_log_goes_to_its_moment() -> None:
+def test_enter_seeks_to_selected_line() -> None:
     bench, playback = replay()
     bench.press("end", "enter")
     assert bench.dashboard.opened == ["inspect"]
@@ -59,7 +59,7 @@ def test_enter_on_a_chosen_line_of_the_log_goes_to_its_moment() -> None:
     assert bench.dashboard.opened == ["inspect"]
 
 
-def test_what_was_stepped_to_is_told_until_something_else_is_done() -> None:
+def test_stepped_event_is_shown_until_next_action() -> None:
     bench, _ = replay()
     bench.press("comma")
     assert bench.store.ui.last.text == "event 1 of 6"
@@ -71,14 +71,14 @@ def test_what_was_stepped_to_is_told_until_something_else_is_done() -> None:
     assert bench.store.ui.last.text == ""
 
 
-def test_at_its_end_a_recording_begins_again() -> None:
+def test_play_at_end_restarts() -> None:
     bench, playback = replay()
     bench.press("end", "space")
     assert playback.playing
     assert running(bench) == 0
 
 
-def test_a_recording_that_has_run_to_its_end_stands_there() -> None:
+def test_playback_pauses_at_end() -> None:
     bench, playback = replay()
     bench.press("space")
     bench.lab.playback.rest_at_end()
@@ -87,7 +87,7 @@ def test_a_recording_that_has_run_to_its_end_stands_there() -> None:
     bench.lab.playback.rest_at_end()
     assert not playback.playing
     assert bench.store.ui.paused
-    assert running(bench) == 5, "all that was recorded is told"
+    assert running(bench) == 5, "the view includes every recorded event"
 
 
 def test_in_a_recording_rumours_are_picked_with_curly_brackets() -> None:
@@ -106,7 +106,7 @@ def test_space_runs_and_pauses_a_recording() -> None:
     assert bench.store.ui.paused
 
 
-def test_the_speed_has_an_end_on_both_sides() -> None:
+def test_speed_is_clamped() -> None:
     bench, playback = replay()
     bench.press(*["right_square_bracket"] * 20)
     assert playback.speed == bench.store.ui.speed == 10.0
@@ -114,8 +114,8 @@ def test_the_speed_has_an_end_on_both_sides() -> None:
     assert playback.speed == 0.1
 
 
-def test_what_the_filter_lets_through_is_found_in_all_of_the_recording() -> None:
-    """Also what comes later than the place where one stands; without a filter nothing is looked for."""
+def test_filter_searches_whole_recording() -> None:
+    """Matches after the current position count too. Without a filter, no search runs."""
     bench, _ = replay()
     keys = bench.lab.playback
     assert keys is not None

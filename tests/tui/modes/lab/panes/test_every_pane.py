@@ -1,4 +1,4 @@
-"""Laws that hold for every pane of the Raft, Gossip and Faults screens, whatever the view and the size."""
+"""Invariants of the Raft, Gossip and Faults panes, for all views and sizes."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def pane_of(name: str) -> Pane:
 
 
 @pytest.mark.parametrize("name", PANES)
-def test_rows_fit_their_pane_and_can_be_keys(name: str) -> None:
+def test_rows_fit_their_pane_and_are_hashable(name: str) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for seen, view in VIEWS.items():
         for kind, ui in UIS.items():
@@ -93,7 +93,7 @@ def test_no_pane_is_ever_empty(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["wave", "spread", "faultlist"])
-def test_whoever_only_looks_is_told_of_no_key_that_asks(name: str) -> None:
+def test_observer_sees_no_operator_keys(name: str) -> None:
     view = replace(sample.healthy(), rumours=(), faults={})
     texts = [whole(pane_of(name)(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]
     assert [bool(re.search(r"press n|p partition", text)) for text in texts] == [True, False]

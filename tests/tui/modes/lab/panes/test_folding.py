@@ -1,4 +1,4 @@
-"""Folding loses no line, mixes no causes, and says what it did."""
+"""Grouping of similar log lines."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def read(found: list[Folded]) -> list[str]:
     return [f"{fold.who} {fold.kind} {fold.text}{fold.tail}" for fold in found]
 
 
-def test_two_voters_that_ask_each_other_for_nine_seconds_are_two_lines() -> None:
+def test_repeated_vote_requests_fold_into_two_lines() -> None:
     log = [
         line(at, "n1" if at % 300 else "n3", "VOTE", f"grants n{3 if at % 300 else 1} its pre-vote")
         for at in range(0, 9_001, 150)
@@ -31,13 +31,13 @@ def test_two_voters_that_ask_each_other_for_nine_seconds_are_two_lines() -> None
     ]
 
 
-def test_what_several_nodes_say_once_names_the_first_and_counts_the_others() -> None:
+def test_same_event_from_several_nodes_is_one_line() -> None:
     log = [line(at, f"n{at}", "START", "started") for at in range(1, 51)]
     assert read(folded(log)) == ["n1+49 START started"]
     assert folded(log)[0].nodes == tuple(f"n{number}" for number in range(1, 51))
 
 
-def test_of_a_measure_the_least_and_the_greatest_stay() -> None:
+def test_measurements_fold_into_a_range() -> None:
     log = [
         line(0, "n4", "SUSPECT", "n1, silent for 407 ms, φ 8.1 (true)"),
         line(9, "n2", "SUSPECT", "n1, silent for 1000 ms, φ 8.1 (true)"),
@@ -46,7 +46,7 @@ def test_of_a_measure_the_least_and_the_greatest_stay() -> None:
     assert read(folded(log)) == ["n4+2 SUSPECT n1, silent for 98–1000 ms, φ 8.1 (true)"]
 
 
-def test_numbers_that_are_no_measures_keep_lines_apart() -> None:
+def test_other_numbers_keep_lines_apart() -> None:
     log = [line(0, "n1", "VOTE", GRANT), line(1, "n2", "VOTE", GRANT.replace("mine at 83", "mine at 82"))]
     assert len(folded(log)) == 2
     truths = [
@@ -55,7 +55,7 @@ def test_numbers_that_are_no_measures_keep_lines_apart() -> None:
     assert len(folded(truths)) == 2
 
 
-def test_nothing_is_folded_across_what_the_operator_did_or_a_new_leader() -> None:
+def test_no_fold_spans_a_landmark() -> None:
     for kind in sorted(LANDMARKS):
         log = [line(0, "n1", "VOTE", GRANT), line(10, "n2", kind, "something"), line(20, "n1", "VOTE", GRANT)]
         assert [fold.kind for fold in folded(log)] == ["VOTE", kind, "VOTE"]
@@ -65,11 +65,11 @@ def test_landmarks_themselves_are_never_folded() -> None:
     assert len(folded([line(0, "n1", "FAULT", "pause n1"), line(1, "n1", "FAULT", "pause n1")])) == 2
 
 
-def test_what_one_fault_did_is_not_folded_with_what_another_did() -> None:
+def test_events_of_different_faults_are_not_folded() -> None:
     assert len(folded([line(0, "n1", "DOWN", "SIGKILL", 1), line(1, "n2", "DOWN", "SIGKILL", 2)])) == 2
 
 
-def test_a_contrary_ends_the_fold_of_the_node_that_says_it() -> None:
+def test_opposite_event_ends_the_nodes_fold() -> None:
     suspect, clear = "n2, silent for 400 ms, φ 8.0 (false)", "n2 no longer suspected"
     flapping = [line(0, "n1", "SUSPECT", suspect), line(90, "n1", "CLEAR", clear), line(180, "n1", "SUSPECT", suspect)]
     assert [fold.kind for fold in folded(flapping)] == ["SUSPECT", "CLEAR", "SUSPECT"]
@@ -77,7 +77,7 @@ def test_a_contrary_ends_the_fold_of_the_node_that_says_it() -> None:
     assert [fold.kind for fold in folded(others)] == ["SUSPECT", "CLEAR"]
 
 
-def test_a_quiet_ends_a_fold() -> None:
+def test_quiet_period_ends_a_fold() -> None:
     log = [
         line(0, "n1", "VOTE", GRANT),
         line(QUIET_US // MS, "n1", "VOTE", GRANT),
@@ -86,11 +86,11 @@ def test_a_quiet_ends_a_fold() -> None:
     assert [fold.times for fold in folded(log)] == [2, 1]
 
 
-def test_the_lab_itself_has_no_name() -> None:
+def test_lab_event_has_no_node_name() -> None:
     assert [fold.who for fold in folded([line(0, "", "LAB", "5 nodes")])] == [""]
 
 
-def test_in_a_crowd_those_spoken_of_are_one_line_too() -> None:
+def test_large_cluster_folds_subjects() -> None:
     log = [
         line(at, f"n{at % 3}", "SUSPECT", f"n{at}, silent for {400 + at} ms, φ 8.0 (true)", subject=f"n{at}")
         for at in range(40, 50)
@@ -115,7 +115,7 @@ def test_folding_does_not_depend_on_the_words_around_subjects_and_measurements()
     assert [fold.text for fold in folded(starts)] == ["process 71–72, term 4", "process 73, term 5"]
 
 
-def test_in_a_crowd_a_false_verdict_is_not_hidden_among_true_ones() -> None:
+def test_large_cluster_keeps_false_verdicts_separate() -> None:
     log = [
         line(0, "n1", "SUSPECT", "n2, silent for 4 ms (true)"),
         line(1, "n1", "SUSPECT", "n3, silent for 4 ms (false)"),
@@ -136,9 +136,7 @@ LINES = st.lists(
 
 
 @given(LINES, st.booleans())
-def test_no_line_is_lost_and_order_of_first_words_stays(
-    drawn: list[tuple[int, str, str, str, int]], crowd: bool
-) -> None:
+def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str, int]], crowd: bool) -> None:
     at_ms, log = 0, []
     for wait_ms, node, kind, text, fault in drawn:
         at_ms += wait_ms
@@ -153,16 +151,16 @@ def test_no_line_is_lost_and_order_of_first_words_stays(
 
 
 @given(LINES)
-def test_folding_the_whole_begins_as_folding_the_part_did(drawn: list[tuple[int, str, str, str, int]]) -> None:
-    """A line that is shown is not moved by what is said later: it only grows."""
+def test_folding_is_stable_under_appends(drawn: list[tuple[int, str, str, str, int]]) -> None:
+    """Later events can extend a displayed line, but never move it."""
     log = [line(place * 100, node, kind, text, fault) for place, (_, node, kind, text, fault) in enumerate(drawn)]
     part, whole = folded(log[: len(log) // 2]), folded(log)
     assert [(fold.first_us, fold.kind) for fold in part] == [(fold.first_us, fold.kind) for fold in whole[: len(part)]]
     assert all(before.times <= after.times for before, after in zip(part, whole, strict=False))
 
 
-def test_lines_stand_in_the_order_in_which_it_happened() -> None:
-    """Each node tells its own; what is told much later is news, and stands where news are looked for."""
+def test_lines_are_ordered_by_event_time() -> None:
+    """An event that is reported much later stays in arrival order."""
     log = [
         line(0, "", "FAULT", "crash n1"),
         line(173, "n4", "LEADER", "leads term 2"),

@@ -1,4 +1,4 @@
-"""While the lab stands still every pane shows what was true when it stopped: title, sentence and keys alone know."""
+"""While the lab is frozen, the panes do not change. Only the title, narrator and keys show the freeze."""
 
 from __future__ import annotations
 
@@ -28,12 +28,12 @@ def shown(view: ClusterView) -> dict[str, object]:
 
 
 @pytest.mark.parametrize("view", SAMPLES)
-def test_every_pane_stays_as_it_was(view: ClusterView) -> None:
+def test_panes_do_not_change_while_frozen(view: ClusterView) -> None:
     assert shown(views.stopped(view)) == shown(view)
 
 
 @pytest.mark.parametrize("view", SAMPLES)
-def test_when_it_goes_on_nobody_looks_silent_or_paused(view: ClusterView) -> None:
+def test_no_node_looks_silent_or_paused_after_resume(view: ClusterView) -> None:
     on = views.released(views.stopped(view))
     assert (states_of(on), on.frozen, on.stood_us) == (states_of(view), False, 0)
     ages = {name: view.now_us - node.state.at_us for name, node in view.nodes.items() if node.state is not None}
@@ -44,11 +44,11 @@ def test_when_it_goes_on_nobody_looks_silent_or_paused(view: ClusterView) -> Non
     assert "14.0 s" in added.text
 
 
-def test_the_title_tells_how_long_it_has_stood_and_when() -> None:
+def test_title_shows_freeze_duration_and_time() -> None:
     assert "14 s at t+02:41.3" in lines(title.rows(views.frozen_world(), ui_state(), 120, 1))[0]
 
 
-def test_whom_a_fault_pauses_while_all_stand_is_paused_and_whom_it_lets_go_is_not() -> None:
+def test_pause_faults_apply_while_frozen() -> None:
     view = views.stopped(
         views.build(views.Stage(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
     )
@@ -63,7 +63,7 @@ def test_whom_a_fault_pauses_while_all_stand_is_paused_and_whom_it_lets_go_is_no
     assert states_of(views.released(view))["n1"] == "paused"
 
 
-def test_writes_that_waited_when_it_stopped_have_waited_no_longer() -> None:
+def test_pending_writes_do_not_age_while_frozen() -> None:
     view = views.healthy()
     leader = view.nodes["n3"].state
     assert leader is not None
@@ -72,7 +72,7 @@ def test_writes_that_waited_when_it_stopped_have_waited_no_longer() -> None:
     assert quorums(views.released(views.stopped(view))) == quorums(view)
 
 
-def test_curves_have_no_dip_where_it_stood() -> None:
+def test_sparklines_have_no_dip_after_freeze() -> None:
     view = views.stopped(views.healthy())
     assert view.series == views.healthy().series
     on = views.released(view)
@@ -96,7 +96,7 @@ def test_curves_have_no_dip_where_it_stood() -> None:
     ],
     ids=["two leaders", "one", "none", "paused"],
 )
-def test_the_sentence_says_who_leads_and_how_it_goes_on(view: ClusterView, said: str) -> None:
+def test_narrator_names_leader_and_resume_key(view: ClusterView, said: str) -> None:
     rows = lines(narrator.rows(views.stopped(view), ui_state(), 80, 2))
     assert " ".join(row.strip() for row in rows) == f"The lab is frozen. {said} Press f to resume."
     assert "Press f" not in " ".join(lines(narrator.rows(views.stopped(view), ui_state(observer=True), 80, 2)))

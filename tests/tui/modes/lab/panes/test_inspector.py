@@ -1,4 +1,4 @@
-"""Everything known of one node, its beliefs beside the truth."""
+"""The inspector: a node's details, peers and events."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def told(view: ClusterView, node: str, width: int = 100, height: int = 400) -> s
     return whole(inspector.rows(view, ui_state(cursor=node), width, height))
 
 
-def test_a_stale_leader_is_contradicted() -> None:
+def test_stale_leader_is_flagged() -> None:
     text = told(sample.mock_up(), "n4")
     assert text.startswith("◆ n4 stale leader side B")
     assert "process running for 2:41, pid 4004" in text
@@ -27,7 +27,7 @@ def test_a_stale_leader_is_contradicted() -> None:
     assert "fault #17 partition" in text
 
 
-def test_a_good_leader_is_believed() -> None:
+def test_healthy_leader_is_not_flagged() -> None:
     rows = inspector.rows(sample.mock_up(), ui_state(cursor="n3"), 100, 400)
     assert "leader in term 8, voted for itself" in whole(rows)
     assert style_of(rows, "leader in term 8") == "good"
@@ -35,7 +35,7 @@ def test_a_good_leader_is_believed() -> None:
     assert "quorum contact 12 ms ago" in whole(rows)
 
 
-def test_last_words_are_marked_as_such() -> None:
+def test_old_report_is_marked() -> None:
     view = sample.no_leader()
     text = told(view, "n5")
     assert "process paused for 2.4 s, pid 4005: SIGSTOP (pause #4)" in text
@@ -70,7 +70,7 @@ def test_peers_show_both_directions_of_suspicion() -> None:
     assert line_with(rows, "✖ n12").split()[2] == "–"  # the dead have no opinion
 
 
-def test_disk_clock_and_complaints_are_told_when_wrong() -> None:
+def test_disk_clock_and_warnings_are_shown() -> None:
     view = sample.healthy()
     state = view.nodes["n2"].state
     assert state is not None
@@ -88,7 +88,7 @@ def test_disk_clock_and_complaints_are_told_when_wrong() -> None:
     assert "1 write and 0 reads pending" in text
 
 
-def test_events_of_it_and_about_it_newest_first() -> None:
+def test_related_events_are_listed_newest_first() -> None:
     rows = inspector.rows(sample.mock_up(), ui_state(cursor="n4"), 200, 400)
     text = lines(rows)
     start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
@@ -125,7 +125,7 @@ def test_fault_that_names_the_node_inside_a_list_is_listed() -> None:
         assert [len(event_rows(view, node, kind)) for node in ("n10", "n2", "n3", "n4", "n1")] == [1, 1, 1, 1, 0]
 
 
-def test_what_happened_has_the_whole_width_below_a_short_table_of_peers() -> None:
+def test_events_use_full_width_below_short_peer_table() -> None:
     vote = "grants n1 its term 9 vote: its log ends at 1204 (term 8), mine at 1204 (term 8)"
     view = replace(sample.healthy(), log=(LogLine(sample.healthy().now_us, "n2", "VOTE", vote),))
     assert vote in told(view, "n2", 116)
@@ -140,7 +140,7 @@ def test_what_does_not_fit_can_be_scrolled_to() -> None:
     assert below[0] == rows[0]
 
 
-def test_an_unknown_node_is_said_to_be_unknown() -> None:
+def test_unknown_node_is_reported() -> None:
     assert told(sample.healthy(), "n77") == "Unknown node n77."
     assert "no report since" in told(sample.fresh(), "n1")
     assert "non-voting" in told(sample.mock_up(), "n10")

@@ -1,4 +1,4 @@
-"""The log as lists show it: one line of it is chosen, and stays chosen."""
+"""Selection of log lines."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tui.state import UiState
 
 
 def chosen(view: ClusterView, place: int) -> UiState:
-    """With the line at this place of the unfiltered log chosen."""
+    """Return a UI state that selects this line of the unfiltered log."""
     return ui_state(follow=False, line=log_lines.line_keys(log_lines.shown(view, UiState()))[place])
 
 
@@ -29,7 +29,7 @@ def marked(view: ClusterView, ui: UiState, height: int = 8) -> list[str]:
     return [line for line in lines(events.rows(view, ui, 118, height)) if line.startswith("▸")]
 
 
-def test_the_first_step_back_chooses_the_newest_and_one_behind_it_follows_again() -> None:
+def test_moving_up_selects_newest_and_moving_past_it_follows() -> None:
     view = sample.mock_up()
     newest = lines(events.rows(view, UiState(), 118, 8))[-1]
     assert marked(view, UiState()) == []
@@ -44,7 +44,7 @@ def test_the_chosen_line_is_shown_wherever_it_is() -> None:
         assert len(marked(view, chosen(view, place), height=5)) == 1
 
 
-def test_the_choice_stays_with_its_line_while_others_come() -> None:
+def test_selection_is_stable_as_events_arrive() -> None:
     view = sample.mock_up()
     ui = moved(view, UiState(), -12)
     before = events.rows(view, ui, 118, 8)
@@ -52,14 +52,14 @@ def test_the_choice_stays_with_its_line_while_others_come() -> None:
     assert events.rows(more, ui, 118, 8) == before
 
 
-def test_of_lines_of_one_moment_each_can_be_chosen() -> None:
+def test_simultaneous_lines_are_selectable() -> None:
     view = sample.healthy()
     view = fold_all(view, [e.NodeComplaint("n1", view.now_us, what) for what in ("one", "two", "three")])
     seen = [marked(view, moved(view, UiState(), *[-1] * steps))[0].split()[-1] for steps in (1, 2, 3)]
     assert seen == ["three", "two", "one"]
 
 
-def test_a_line_that_a_filter_hides_is_chosen_again_when_it_is_gone() -> None:
+def test_selection_returns_when_filter_is_cleared() -> None:
     view = fold(sample.mock_up(), e.NodeComplaint("n1", sample.ZERO, "garbage"))
     ui = moved(view, UiState(), -3)
     hidden = r.reduce(ui, r.FilterChanged("LEADER"))

@@ -1,4 +1,4 @@
-"""The narrator says the most important thing that is true, with its reason."""
+"""The narrator's rules and their priority."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from cluster.commands import display_command
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
+from tests.marks import exhaustive_except
 from tests.tui import sample_views as views
 from tests.tui.reading import lines
 from tui.modes.lab.panes import narrator, why
@@ -51,44 +52,45 @@ from tui.state import UiState
         "healthy",
     ],
 )
-def test_the_most_important_truth_is_said(view: ClusterView, said: str, style: str) -> None:
+def test_highest_priority_rule_wins(view: ClusterView, said: str, style: str) -> None:
     text, loud = narrator.sentence(view)
     assert said in text
     assert loud == style
 
 
-def test_a_cut_names_the_side_that_can_commit_and_the_one_that_cannot() -> None:
+def test_partition_names_both_sides() -> None:
     text, _ = narrator.sentence(views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
     assert text == (
-        "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. n4 and n5 cannot elect a leader or commit."
+        "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. "
+        "n4 and n5 cannot elect a leader or commit."
     )
 
 
-def test_a_leader_on_the_small_side_is_told_that_it_cannot_commit() -> None:
+def test_minority_leader_cannot_commit() -> None:
     text, _ = narrator.sentence(views.build(views.Stage(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
     assert text.startswith("Leader n3 (term 8) reaches only 2 of 5 voters and cannot commit")
 
 
 @pytest.mark.parametrize("kind", narrator.EFFECT_OF_FAULT)
-def test_each_fault_that_spoils_says_what_to_watch(kind: str) -> None:
+def test_degrading_fault_describes_its_effect(kind: str) -> None:
     text, _ = narrator.sentence(views.build(views.Stage(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),))))
     assert text.startswith(f"Active fault: {display_command(kind)} n1. ")
     assert text.count(".") == 2
 
 
-def test_a_follower_far_behind_is_named_once_nothing_is_broken() -> None:
+def test_lagging_follower_is_named_after_faults_end() -> None:
     text, style = narrator.sentence(views.build(views.Stage(behind={"n2": 400, "n4": 20})))
     assert "n2 is catching up: 400 entries behind leader n3" in text
     assert style == "good"
 
 
-def test_lost_writes_are_told_before_any_other_violated_law() -> None:
+def test_lost_writes_precede_other_violations() -> None:
     lights = [e.LightChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
     assert narrator.sentence(fold_all(views.mock_up(), lights))[0] == "Data loss: why acked"
 
 
-@pytest.mark.parametrize("width", [60, 80, 120, 200])
-def test_it_takes_at_most_two_rows(width: int) -> None:
+@pytest.mark.parametrize("width", exhaustive_except([60, 80, 120, 200], [60]))
+def test_narration_takes_at_most_two_rows(width: int) -> None:
     for view in (
         views.mock_up(),
         views.fifty(),
@@ -102,7 +104,7 @@ def test_it_takes_at_most_two_rows(width: int) -> None:
         assert all(len(line) <= width for line in said)
 
 
-def test_the_key_that_helps_is_named_to_whoever_may_press_it() -> None:
+def test_hint_key_is_shown_only_if_allowed() -> None:
     def said(ui: UiState) -> str:
         return " ".join(lines(narrator.rows(views.crashed_follower(), ui, 120, 2)))
 
@@ -110,7 +112,7 @@ def test_the_key_that_helps_is_named_to_whoever_may_press_it() -> None:
     assert said(UiState(observer=True)) == f" {narrator.sentence(views.crashed_follower())[0]}"
 
 
-def test_voters_whose_disks_hang_elect_nobody() -> None:
+def test_hung_disks_prevent_election() -> None:
     view = views.build(
         views.Stage(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
     )

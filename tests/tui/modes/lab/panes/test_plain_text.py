@@ -1,4 +1,4 @@
-"""The lab in words: what is said holds no sign that a screen reader would leave out, whatever the lab is like."""
+"""Plain-text descriptions contain no symbols that a screen reader would skip."""
 
 from __future__ import annotations
 
@@ -46,12 +46,12 @@ EVERY = (
         ("put key a:b", "put key a:b"),
     ],
 )
-def test_signs_become_words(drawn: str, said: str) -> None:
+def test_symbols_become_words(drawn: str, said: str) -> None:
     assert plain_text.plain(drawn) == said
 
 
 @pytest.mark.parametrize("view", EVERY)
-def test_every_answer_is_letters_digits_and_stops(view: ClusterView) -> None:
+def test_output_has_only_letters_digits_and_punctuation(view: ClusterView) -> None:
     answers = (plain_text.standing, plain_text.reasons, plain_text.nodes, plain_text.faults, plain_text.happened)
     for line in (line for answer in answers for line in answer(view)):
         assert line.isascii(), line
@@ -60,13 +60,13 @@ def test_every_answer_is_letters_digits_and_stops(view: ClusterView) -> None:
         assert line[-1] in ".?", line
 
 
-def test_why_nothing_commits_is_answered_with_the_cause() -> None:
+def test_stalled_commits_are_explained() -> None:
     said = " ".join(plain_text.reasons(views.quorum_lost()))
     assert "Why is there no" in said
     assert "3 of 5 are needed" in said
 
 
-def test_a_node_says_what_it_does_and_what_keeps_it_from_it() -> None:
+def test_node_description_has_role_and_problems() -> None:
     assert plain_text.node(views.healthy(), "n3") == "n3 is the leader in term 8 and has committed up to entry 1204."
     assert "n4 is a stale leader from term 7" in " ".join(plain_text.nodes(views.mock_up()))
     assert "n5 has been down for " in " ".join(plain_text.nodes(views.crashed_follower()))

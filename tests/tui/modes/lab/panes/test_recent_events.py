@@ -1,4 +1,4 @@
-"""What was over before anybody could see it is told for five seconds."""
+"""Brief leader gaps and overlaps are shown for five seconds."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def later(view: ClusterView, by_us: int, *events: e.Event) -> ClusterView:
 
 
 def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
-    """n2 is elected, and n3, who led, gives up so much later."""
+    """Return a view in which n2 is elected and the old leader n3 steps down after a delay."""
     at_us = view.now_us
     return fold_all(
         view,
@@ -27,7 +27,7 @@ def deposed(view: ClusterView, after_us: int = 160 * MS) -> ClusterView:
     )
 
 
-def test_two_leaders_are_told_of_once_one_has_given_up() -> None:
+def test_overlap_is_reported_after_old_leader_steps_down() -> None:
     view = deposed(views.healthy())
     assert just_now(view) == "n2 and n3 were both leader for 160 ms; n3 stepped down: no majority answered for 300 ms"
     assert just_now(later(view, 4 * SECOND)) == just_now(view)
@@ -35,23 +35,23 @@ def test_two_leaders_are_told_of_once_one_has_given_up() -> None:
     assert [line.kind for line in view.log[-2:]] == ["LEADER", "RESIGN"]
 
 
-def test_it_takes_as_long_at_any_pace() -> None:
+def test_duration_is_independent_of_pace() -> None:
     slow = fold_all(views.healthy(), [e.PlanChanged(views.NOW, FaultPlan(4, pace=0.1), (views.names(5),))])
     assert "were both leader for 160 ms of lab time" in just_now(deposed(slow, 1_600 * MS))
 
 
-def test_a_time_without_a_leader_is_told_of_once_there_is_one() -> None:
+def test_gap_is_reported_after_election() -> None:
     view = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "down", 0, 1, "SIGKILL")])
     assert just_now(view) == ""
     view = fold_all(view, [e.RoleTaken("n5", views.NOW + 210 * MS, "leader", 9, "n5", "votes")])
     assert just_now(view) == "no leader for 210 ms; n5 elected in term 9"
 
 
-def test_nothing_is_told_of_a_cluster_that_is_well_or_has_just_begun() -> None:
+def test_healthy_or_new_cluster_reports_nothing() -> None:
     assert [just_now(view()) for view in (views.healthy, views.fresh, views.fifty)] == ["", "", ""]
 
 
-def test_who_was_paused_did_not_lead_meanwhile() -> None:
+def test_paused_leader_is_not_an_overlap() -> None:
     paused = fold_all(views.healthy(), [e.ProcessChanged(views.NOW, "n3", "paused", 103, 1, "SIGSTOP")])
     awake = fold_all(deposed(paused), [])
     assert (
@@ -60,8 +60,8 @@ def test_who_was_paused_did_not_lead_meanwhile() -> None:
     )
 
 
-def test_a_vote_that_waits_for_a_disk_says_so() -> None:
-    """Law of Raft: it leaves when it is durable. Told as given at once, it would look like a rule broken."""
+def test_vote_waiting_for_disk_is_labelled() -> None:
+    """Raft sends a vote only once it is durable. Showing it as sent at once would look like a violation."""
     vote = e.VoteGiven("n4", views.NOW, "n2", 9, False, True, "")
     hung = fold_all(
         views.healthy(), [e.FaultBegan(views.NOW, 7, "disk", "disk n4 hang", "disk n4 hang", ("n4",), 0, "you"), vote]

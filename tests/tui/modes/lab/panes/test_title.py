@@ -1,4 +1,4 @@
-"""Row 1: what this is, and whose clock it shows."""
+"""The title row: mode, clock and badges."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def told(view: ClusterView, **ui: object) -> str:
     return lines(title.rows(view, ui_state(**ui), 200, 1))[0]  # type: ignore[arg-type]
 
 
-def test_a_recording_says_whether_it_runs_whatever_the_lab_did() -> None:
+def test_replay_shows_playback_state() -> None:
     view = sample.healthy()
     assert "REPLAY t+02:41.0 paused │" in told(view, mode="REPLAY", paused=True)
     assert "REPLAY t+02:41.0 0.5× │" in told(view, mode="REPLAY", speed=0.5)
@@ -31,20 +31,20 @@ def test_a_recording_says_whether_it_runs_whatever_the_lab_did() -> None:
     assert "REPLAY t+02:41.0 1×, frozen 3 s │" in told(replace(view, frozen=True, stood_us=3_400_000), mode="REPLAY")
 
 
-def test_a_slow_lab_and_one_that_is_to_stop_say_so_also_on_a_small_terminal() -> None:
+def test_pace_and_breakpoint_fit_small_terminal() -> None:
     view = replace(sample.healthy(), until="role leader", plan=FaultPlan(pace=0.25))
     assert {("PACE 1/4", "badge.warn"), ("UNTIL LEADER", "badge.warn")} <= set(title.rows(view, ui_state(), 80, 1)[0])
     assert ("PACE 1/4", "badge.warn") in title.rows(replace(view, until=""), ui_state(), 80, 1)[0]
 
 
-def test_a_living_lab_says_that_it_lives_stands_or_has_ended() -> None:
+def test_title_shows_live_frozen_or_stopped() -> None:
     view = sample.healthy()
     assert "LIVE t+" in told(view)
     assert "FROZEN 2:05 at t+" in told(replace(view, frozen=True, stood_us=125_000_000))
     assert "STOPPED t+" in told(replace(view, closed="the last operator left"))
 
 
-def test_what_is_left_out_gives_its_place_to_nothing_less_important() -> None:
+def test_dropped_part_is_not_replaced_by_less_important_one() -> None:
     view, by_importance = sample.healthy(), ("LIVE", "no faults", "ARMED", "faultline", "5 nodes", "seed", "demo")
     for width in range(60, 201):
         row = lines(title.rows(view, ui_state(), width, 1))[0]
@@ -52,7 +52,7 @@ def test_what_is_left_out_gives_its_place_to_nothing_less_important() -> None:
         assert there == sorted(there, reverse=True), row
 
 
-def test_no_long_form_costs_another_part_its_place() -> None:
+def test_long_form_does_not_displace_other_parts() -> None:
     view = sample.healthy()
     assert view.lab is not None
     broken = replace(view, lab=replace(view.lab, mistakes=("ack_before_fsync",)))

@@ -1,4 +1,4 @@
-"""Three explanations, each computed from what was reported; every sentence here is one that a person reads."""
+"""The explanations in the WHY pane."""
 
 from __future__ import annotations
 
@@ -20,15 +20,16 @@ def told(view: ClusterView, height: int = 60) -> str:
     return whole(why.rows(view, UiState(), 100, height))
 
 
-def test_when_all_is_well_it_says_so() -> None:
+def test_healthy_cluster_reports_no_problems() -> None:
     rows = why.rows(sample.healthy(), UiState(), 200, 10)
     assert lines(rows) == [
-        "No problems: n3 is the leader in term 8, 5 of 5 voters are running, and the commit index is 1204. No votes were rejected "
+        "No problems: n3 is the leader in term 8, 5 of 5 voters are running, and the commit index is 1204. "
+        "No votes were rejected "
         "in the last minute."
     ]
 
 
-def test_entries_on_their_way_are_no_trouble() -> None:
+def test_entries_in_flight_are_not_a_problem() -> None:
     view = sample.healthy()
     state = view.nodes["n3"].state
     assert state is not None
@@ -57,7 +58,7 @@ def test_no_side_of_a_cut_has_a_quorum() -> None:
     assert "2 on side A, 2 on side B and 1 on side C; 3 of 5 are needed." in text
 
 
-def test_an_election_under_way_names_who_asks_and_who_refused() -> None:
+def test_election_names_candidate_and_rejections() -> None:
     view = sample.healthy()
     now = view.now_us
     events = [
@@ -71,7 +72,7 @@ def test_an_election_under_way_names_who_asks_and_who_refused() -> None:
     assert "n1 is a candidate for term 9: granted by n2, rejected by n4 (3 needed" in text
 
 
-def test_before_anyone_campaigns_the_next_timer_is_named() -> None:
+def test_next_election_timeout_is_named() -> None:
     view = sample.healthy()
     now = view.now_us
     events: list[sample.e.Event] = [sample.e.ProcessChanged(now, "n3", "down", 1, 1, "SIGKILL")]
@@ -80,7 +81,7 @@ def test_before_anyone_campaigns_the_next_timer_is_named() -> None:
     assert "n5's election timeout expires first, in 90 ms." in told(fold_all(view, events))
 
 
-def test_a_frozen_leader_is_no_working_leader() -> None:
+def test_paused_leader_is_not_a_working_leader() -> None:
     view = sample.healthy()
     frozen = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "paused", 1, 1, "SIGSTOP"))
     text = told(frozen)
@@ -97,7 +98,7 @@ def test_before_the_first_election() -> None:
 # ---- not committed ------------------------------------------------------------------------------------------------
 
 
-def test_a_stale_leaders_entry_lacks_the_other_side() -> None:
+def test_stale_leaders_entry_lacks_a_quorum() -> None:
     text = told(sample.mock_up())
     assert "Why has n4 (term 7) not committed entry 1162 (and 4 more after it)?" in text
     assert "It needs 5 of 9 voters; only n4 and n9 have it." in text
@@ -122,7 +123,7 @@ def test_a_slow_disk_is_named_and_so_is_the_leaders_own() -> None:
     assert "only n4 has it. n3's own disk hangs" in told(view)
 
 
-def test_a_leader_that_reaches_too_few_but_leads_the_newest_term_loses_nothing_yet() -> None:
+def test_minority_leaders_entry_is_pending_in_newest_term() -> None:
     view = sample.healthy()
     now = view.now_us
     state = view.nodes["n3"].state
@@ -132,7 +133,7 @@ def test_a_leader_that_reaches_too_few_but_leads_the_newest_term_loses_nothing_y
     assert "n3 reaches 1 of the 3 voters it needs. The entry is pending, not lost." in text
 
 
-def test_who_else_believes_that_it_leads() -> None:
+def test_stale_leaders_are_listed() -> None:
     text = told(sample.mock_up())
     assert "n4 (term 7) reaches 2 voters including itself and needs 5." in text
 
@@ -140,7 +141,7 @@ def test_who_else_believes_that_it_leads() -> None:
 # ---- refused ------------------------------------------------------------------------------------------------------
 
 
-def test_refusals_are_told_once_each_newest_first_with_the_reason() -> None:
+def test_rejections_are_grouped_newest_first() -> None:
     view = sample.healthy()
     now = view.now_us
     events: list[sample.e.Event] = [
@@ -176,13 +177,13 @@ def test_refusals_are_told_once_each_newest_first_with_the_reason() -> None:
     ]
 
 
-def test_old_refusals_explain_nothing_any_more() -> None:
+def test_old_rejections_are_omitted() -> None:
     view = sample.healthy()
     refused = sample.e.VoteGiven("n2", view.now_us - why.REFUSAL_AGE_MAX_US - 1, "n1", 9, True, False, "n3 leads")
     assert told(fold(view, refused)).startswith("No problems")
 
 
-def test_voters_that_refuse_for_one_reason_are_one_line() -> None:
+def test_rejections_with_same_reason_share_a_line() -> None:
     view = sample.healthy()
     refused = [
         sample.e.VoteGiven(node, view.now_us, "n4", 9, False, False, "I voted for n1 in term 9")
@@ -196,7 +197,7 @@ def test_voters_that_refuse_for_one_reason_are_one_line() -> None:
 # ---- left behind --------------------------------------------------------------------------------------------------
 
 
-def test_while_writes_go_on_those_left_behind_are_named_with_the_cause() -> None:
+def test_lagging_followers_are_named_with_cause() -> None:
     view = sample.healthy()
     now = view.now_us
     state = view.nodes["n3"].state
@@ -209,7 +210,7 @@ def test_while_writes_go_on_those_left_behind_are_named_with_the_cause() -> None
     assert "No problems" not in text
 
 
-def test_an_entry_that_waits_says_already_who_lacks_it() -> None:
+def test_uncommitted_entry_names_voters_that_lack_it() -> None:
     assert why.left_behind(sample.mock_up()) not in why.blocks(sample.mock_up())
 
 

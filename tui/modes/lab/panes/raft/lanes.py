@@ -116,7 +116,7 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
         state = states[node]
         return state.commit if state is not None else -1
 
-    def reign(node: NodeId) -> int:
+    def leader_term(node: NodeId) -> int:
         state = states[node]
         return state.term if state is not None and state.role == "leader" else -1
 
@@ -128,7 +128,7 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
     for side in sorted({view.nodes[v].side for v in nodes}):
         if lines:
             lines.append(side)
-        here = sorted((v for v in nodes if view.nodes[v].side == side), key=reign, reverse=True)
+        here = sorted((v for v in nodes if view.nodes[v].side == side), key=leader_term, reverse=True)
         lines.extend(here)
     return lines
 

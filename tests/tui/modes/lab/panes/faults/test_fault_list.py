@@ -1,4 +1,4 @@
-"""Every fault is a lease with a number and an end; the chosen one can be told to the keys."""
+"""The FAULTS pane: active faults, the selection, and past faults."""
 
 from __future__ import annotations
 
@@ -13,21 +13,21 @@ from tui.modes.lab.panes.faults import fault_list
 from tui.state import UiState
 
 
-def test_the_newest_comes_first_and_is_chosen() -> None:
+def test_newest_fault_is_first_and_selected() -> None:
     rows = fault_list.rows(sample.mock_up(), UiState(), 118, 20)
     numbers = [line[1:].split()[0] for line in lines(rows) if line[1:2] == "#"]
     assert numbers == ["#19", "#18", "#17"]
     assert line_with(rows, "#19").startswith("▸")
 
 
-def test_each_says_what_how_long_and_who() -> None:
+def test_row_shows_command_time_and_author() -> None:
     rows = fault_list.rows(sample.mock_up(), UiState(), 118, 20)
     assert "partition n1,n2,n3,n5,n6,n7,n8 | n4,n9,n10,n11,n12" in line_with(rows, "#17")
     assert "41.0 s left  3.1 s old   by you" in line_with(rows, "#17")
     assert "until healed" in line_with(rows, "#19")
 
 
-def test_its_age_stands_while_the_lab_stands() -> None:
+def test_age_does_not_advance_while_frozen() -> None:
     view = sample.mock_up()
     stands = replace(view, speeds=(Speed(view.now_us, view.now_us, 0.0),), now_us=view.now_us + 60 * SECOND)
     assert "3.1 s old" in line_with(fault_list.rows(stands, UiState(), 118, 20), "#17")
@@ -41,7 +41,7 @@ def test_the_time_left_is_a_bar_when_there_is_room() -> None:
     assert "█" not in whole(fault_list.rows(half, UiState(), 80, 20))
 
 
-def test_the_chosen_one_tells_how_it_ends() -> None:
+def test_selected_fault_shows_how_it_ends() -> None:
     view = sample.mock_up()
     crash = whole(fault_list.rows(view, UiState(), 118, 20))
     assert (
@@ -52,7 +52,7 @@ def test_the_chosen_one_tells_how_it_ends() -> None:
     assert "Affects n11, entered as “pause n11 5s”. Expires in 4.5 s" in pause
 
 
-def test_a_fault_that_is_over_leaves_the_choice_to_the_newest() -> None:
+def test_selection_falls_back_to_newest_fault() -> None:
     view = sample.mock_up()
     assert fault_list.chosen(view, UiState()) == 19
     assert fault_list.chosen(view, ui_state(fault=17)) == 17
@@ -60,7 +60,7 @@ def test_a_fault_that_is_over_leaves_the_choice_to_the_newest() -> None:
     assert fault_list.chosen(sample.healthy(), ui_state(fault=3)) == 0
 
 
-def test_the_past_says_how_it_ended_and_what_is_left_of_it() -> None:
+def test_past_fault_shows_outcome_and_residue() -> None:
     rows = fault_list.rows(sample.mended(), UiState(), 118, 20)
     assert lines(rows)[0] == "No active faults."
     assert line_with(rows, "#2").endswith("healed at 02:50.0 after 5.0 s, what was in memory is lost")
@@ -68,7 +68,7 @@ def test_the_past_says_how_it_ended_and_what_is_left_of_it() -> None:
     assert [line[1:3] for line in lines(rows) if "#" in line] == ["#2", "#1"]
 
 
-def test_what_does_not_fit_is_counted() -> None:
+def test_hidden_faults_are_counted() -> None:
     rows = fault_list.rows(sample.mock_up(), ui_state(fault=17), 80, 3)
     assert "1 not shown" in lines(rows)[0]
     assert any("#17" in line for line in lines(rows))

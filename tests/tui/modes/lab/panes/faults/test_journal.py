@@ -1,4 +1,4 @@
-"""The journal keeps every line readable: wrapped, filtered, scrolled."""
+"""The JOURNAL pane: wrapping, filtering and scrolling."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_long_lines_are_wrapped_not_cut() -> None:
     assert longest in whole(journal.rows(view, UiState(), 60, 30))
 
 
-def test_no_line_begins_in_its_middle() -> None:
+def test_top_entry_keeps_its_first_row() -> None:
     for height in range(5, 30):
         uppermost = lines(journal.rows(sample.mock_up(), UiState(), 60, height))[1]
         assert uppermost[1].isdigit(), f"{height} rows begin with {uppermost!r}"
@@ -43,7 +43,7 @@ def test_all_words_of_the_filter_must_occur_in_any_order_and_case() -> None:
     assert len(journal.rows(view, UiState(filter="#18"), 118, 12)) == 3  # heading, the fault, the pause it caused
 
 
-def test_a_chosen_entry_stands_among_its_neighbours_and_newer_ones_are_counted() -> None:
+def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
     view = sample.mock_up()
     for back in range(1, len(log_lines.shown(view, UiState())) + 1):
         ui = chosen(view, -back)
@@ -57,7 +57,7 @@ def test_a_chosen_entry_stands_among_its_neighbours_and_newer_ones_are_counted()
     assert "newer entries below" in lines(journal.rows(view, chosen(view, 0), 118, 12))[0]
 
 
-def test_what_is_no_longer_kept_is_admitted() -> None:
+def test_heading_reports_dropped_events() -> None:
     view = sample.healthy()
     many = [sample.e.NodeComplaint("n1", view.now_us, f"garbage {number}") for number in range(LOG_LINES_MAX)]
     text = lines(journal.rows(fold_all(view, many), UiState(), 80, 5))
@@ -75,7 +75,7 @@ def test_on_a_small_terminal_the_heading_is_shorter_not_cut() -> None:
     assert heading.endswith(" below: end")
 
 
-def test_the_last_command_and_its_answer_stand_below() -> None:
+def test_last_command_and_response_are_shown() -> None:
     rows = journal.rows(sample.mended(), UiState(), 80, 12)
     assert lines(rows)[-1] == " : heal 2 → crash n1 is over"
     refused = fold(sample.mended(), sample.e.CommandDone(sample.ZERO, "ann", 8, "crash n9", False, "there is no n9"))
@@ -84,7 +84,7 @@ def test_the_last_command_and_its_answer_stand_below() -> None:
     assert style_of(rows, "there is no n9") == "bad"
 
 
-def test_alike_lines_are_one_and_say_by_whom_how_often_and_how_long() -> None:
+def test_grouped_entry_shows_nodes_count_and_duration() -> None:
     view = sample.healthy()
     asked = [
         sample.e.VoteGiven(node, view.now_us + place * 150_000, "n9", 7, granted=True, pre=True, reason="")

@@ -8,7 +8,7 @@ from tui.modes.lab.panes.gossip import bands
 from tui.state import UiState
 
 
-def test_bands_go_by_size_and_know_their_live_set() -> None:
+def test_bands_are_sorted_by_size() -> None:
     first, second = bands.bands(sample.mock_up())
     assert first.members == sample.SIDE_A
     assert second.members == ("n4", "n9", "n10")
@@ -22,17 +22,17 @@ def test_the_strip_shows_letters_and_shapes_in_column() -> None:
     assert "n4, n9 and n10 see 5 of 12 alive; missing n1, n2, n3, n5, n6 and 2 more" in line_with(rows, "b n4")
 
 
-def test_one_world_is_good_news() -> None:
+def test_single_live_set_is_styled_good() -> None:
     rows = bands.rows(sample.healthy(), UiState(), 80, 10)
     assert rows[0] == (("5 nodes report the same live set", "good"),)
     assert lines(rows)[-1].endswith("see all 5 alive")
 
 
-def test_a_lonely_node_believes_in_the_singular() -> None:
+def test_single_node_band_uses_singular() -> None:
     assert lines(bands.rows(sample.healthy(1, 1), UiState(), 80, 10))[-1] == "a n1 sees all 1 alive"
 
 
-def test_a_pooled_column_of_two_worlds_has_neither_letter() -> None:
+def test_pooled_column_of_two_bands_has_no_letter() -> None:
     view = sample.fifty()
     state = view.nodes["n2"].state
     assert state is not None

@@ -1,4 +1,4 @@
-"""Who believes what of whom: disputes first, truth beside belief, many nodes in few sentences."""
+"""The LIVENESS pane: each node's status as seen by its peers."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tui.modes.lab.panes.gossip import beliefs
 from tui.state import UiState
 
 
-def test_one_truth_is_one_line() -> None:
+def test_converged_cluster_takes_one_line() -> None:
     text = lines(beliefs.rows(sample.healthy(), UiState(), 80, 10))
     assert text == [
         "Converged: one membership view across 5 running nodes",
@@ -19,7 +19,7 @@ def test_one_truth_is_one_line() -> None:
     ]
 
 
-def test_a_cut_is_two_truths_and_few_sentences() -> None:
+def test_partition_shows_two_membership_views() -> None:
     rows = beliefs.rows(sample.mock_up(), ui_state(cursor="n4"), 120, 20)
     text = whole(rows)
     assert text.startswith("2 membership views across 10 running nodes, 12 nodes disputed")
@@ -32,7 +32,7 @@ def test_fifty_nodes_in_two_halves_are_two_sentences() -> None:
     assert len(beliefs.rows(sample.fifty(split=True), UiState(), 200, 50)) == 3
 
 
-def test_a_single_node_is_told_apart_with_its_truth() -> None:
+def test_suspected_node_is_shown_with_actual_state() -> None:
     view = sample.healthy()
     now = view.now_us
     events: list[sample.e.Event] = [sample.e.ProcessChanged(now, "n5", "down", 1, 1, "SIGKILL")]
@@ -45,7 +45,7 @@ def test_a_single_node_is_told_apart_with_its_truth() -> None:
     assert style_of(rows, "n5 (down)") == "warn"
 
 
-def test_a_false_suspicion_is_bad_and_a_dead_node_thought_alive_too() -> None:
+def test_incorrect_beliefs_are_styled_bad() -> None:
     view = sample.healthy()
     state = view.nodes["n1"].state
     assert state is not None
@@ -57,7 +57,7 @@ def test_a_false_suspicion_is_bad_and_a_dead_node_thought_alive_too() -> None:
     assert style_of(beliefs.rows(dead, UiState(), 100, 10), "n2 (down)") == "bad"
 
 
-def test_without_evidence_there_is_no_belief_in_life() -> None:
+def test_node_without_evidence_is_unknown() -> None:
     view = sample.healthy()
     state = view.nodes["n1"].state
     assert state is not None
@@ -67,6 +67,6 @@ def test_without_evidence_there_is_no_belief_in_life() -> None:
     assert "n4 (up): unknown to n1, seen alive by n2, n3 and n5" in text
 
 
-def test_last_words_are_no_beliefs() -> None:
+def test_reports_of_stopped_nodes_are_ignored() -> None:
     assert observers(sample.no_leader()) == ["n1", "n2"]
     assert whole(beliefs.rows(sample.fresh(), UiState(), 80, 5)).startswith("No node is reporting")

@@ -1,4 +1,4 @@
-"""Nodes as columns: by side, as wide as they fit, pooled when even one cell each is too much."""
+"""The column layout of the Gossip panes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_columns_shrink_before_they_are_pooled() -> None:
     assert columns(view, nodes, 300).cells == 4
 
 
-def test_no_column_spans_the_cut() -> None:
+def test_no_column_spans_two_sides() -> None:
     view = sample.fifty(split=True)
     for side in nodes_by_column(columns(view, by_side(view, view.nodes), 20)):
         for place in side:

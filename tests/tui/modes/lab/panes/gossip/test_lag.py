@@ -1,4 +1,4 @@
-"""Version lag: what the age of a report explains is no lag, and silence is never zero."""
+"""The LAG pane: heartbeat lag, report age and missing data."""
 
 from __future__ import annotations
 
@@ -29,28 +29,28 @@ def row_of(view: ClusterView, observer: str, width: int = 80) -> str:
 
 
 def with_beliefs(view: ClusterView, observer: str, at_us: int = 0, **changes: dict[str, int]) -> ClusterView:
-    """`observer` reports again, its belief about each named node changed."""
+    """Return a view in which `observer` reports changed beliefs about the named nodes."""
     state = view.nodes[observer].state
     assert state is not None
     told = tuple(sample.replace(b, **changes[b.node]) if b.node in changes else b for b in state.beliefs)
     return fold(view, sample.replace(state, beliefs=told, at_us=at_us or state.at_us))
 
 
-def test_the_newest_anyone_reports_is_the_measure() -> None:
+def test_lag_is_relative_to_newest_report() -> None:
     view = with_beliefs(sample.healthy(), "n1", n2={"heartbeat": 1_593}, n4={"heartbeat": 1_599})
     assert cells_of(view, "n1") == ["\\", "7", "·", "·", "·"]
     assert cells_of(view, "n5") == ["·", "·", "·", "·", "\\"]
     assert style_of(lag.rows(view, UiState(), 80, 20), "7") == "warn"
 
 
-def test_an_older_life_an_unheard_node_and_old_keys_have_signs_of_their_own() -> None:
+def test_old_generation_unknown_node_and_stale_keys_have_symbols() -> None:
     changed = {"n2": {"generation": 0, "heartbeat": 0}, "n3": {"version": 3}}
     view = with_beliefs(sample.healthy(), "n1", **changed)
     view = with_beliefs(view, "n4", n5={"generation": 2, "heartbeat": 1})
     assert cells_of(view, "n1") == ["\\", "?", "v", "·", "G"]
 
 
-def test_the_age_of_a_report_is_forgiven_up_to_a_limit() -> None:
+def test_report_age_is_discounted_up_to_a_limit() -> None:
     view = sample.healthy()
     later = view.now_us + 300 * sample.MS
     newer: dict[str, dict[str, int]] = {"n2": {"heartbeat": 1_604}}
@@ -67,7 +67,7 @@ def test_an_observer_that_cannot_report_is_hatched() -> None:
     assert style_of(rows, "╱╱╱╱") == "nodata"
 
 
-def test_silence_of_a_running_observer_is_no_data_either() -> None:
+def test_silent_observer_has_no_data() -> None:
     view = sample.healthy()
     state = view.nodes["n2"].state
     assert state is not None
@@ -83,7 +83,7 @@ def test_the_furthest_behind_is_named() -> None:
     assert "All nodes are up to date" in whole(lag.rows(sample.healthy(), UiState(), 120, 40))
 
 
-def test_a_pooled_cell_is_the_worst_of_its_nodes_and_it_says_so() -> None:
+def test_pooled_cell_shows_worst_lag() -> None:
     view = with_beliefs(sample.fifty(), "n7", n33={"heartbeat": 1_500})
     rows = lag.rows(view, UiState(), 40, 14)
     assert "worst of" in whole(rows)
@@ -91,12 +91,12 @@ def test_a_pooled_cell_is_the_worst_of_its_nodes_and_it_says_so() -> None:
 
 
 @pytest.mark.parametrize("height", range(8, 40))
-def test_no_row_stays_free_while_the_signs_are_cut_off(height: int) -> None:
+def test_legend_uses_all_free_rows(height: int) -> None:
     rows = lag.rows(sample.fifty(), UiState(), 38, height)
     assert sum(1 for line in lines(rows) if line.strip()) == height or "no report" in whole(rows)
 
 
-def test_an_unknown_belief_is_about_nobody_else() -> None:
+def test_unknown_belief_does_not_affect_other_nodes() -> None:
     stranger = Belief("n2", -1, True, 0, 0, 0, -1)
     view = sample.healthy()
     state = view.nodes["n1"].state

@@ -1,4 +1,4 @@
-"""One rumour's wave: rounds are buckets of time, cells say why a node could not hear, the curve is the model's."""
+"""The GOSSIP pane and the model of rumor spread."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ def test_the_model_starts_with_one_and_ends_with_all() -> None:
 @pytest.mark.parametrize(
     ("nodes", "fanout", "rounds"), [(1, 3, 0), (4, 3, 1), (5, 3, 2), (50, 3, 3), (65, 3, 4), (8, 1, 3)]
 )
-def test_the_floor_is_growth_by_one_plus_f(nodes: int, fanout: int, rounds: int) -> None:
+def test_push_only_bound_grows_by_one_plus_fanout(nodes: int, fanout: int, rounds: int) -> None:
     assert floor_rounds(nodes, fanout) == rounds
 
 
-def test_each_round_shows_who_is_new_and_how_many_know() -> None:
+def test_round_shows_new_and_informed_nodes() -> None:
     rows = lines(wave.rows(sample.stopped_wave(), UiState(), 118, 16))
     rounds = [line for line in rows if line[:4].strip().isdigit()]
     assert [line.split()[0] for line in rounds] == ["0", "1", "2", "3", "4", "5"]
@@ -41,7 +41,7 @@ def test_each_round_shows_who_is_new_and_how_many_know() -> None:
     assert "no new nodes" in rounds[4]
 
 
-def test_who_could_not_hear_is_drawn_and_said() -> None:
+def test_unreachable_nodes_are_shown_with_reason() -> None:
     rows = wave.rows(sample.stopped_wave(), UiState(), 118, 16)
     last = line_with(rows, "   5 ")
     assert (last.count("╳"), last.count("‖"), last.count("✖")) == (3, 1, 1)
@@ -59,7 +59,7 @@ def test_fifty_nodes_fit_into_eighty_columns_one_cell_each() -> None:
     assert any("50/50" in line for line in rows)
 
 
-def test_a_pooled_column_is_known_only_when_all_of_it_is() -> None:
+def test_pooled_column_is_informed_only_if_all_its_nodes_are() -> None:
     view = sample.full_wave()
     rows = wave.rows(view, UiState(), 40, 16)
     line = line_with(rows, "   2 ")
@@ -69,13 +69,13 @@ def test_a_pooled_column_is_known_only_when_all_of_it_is() -> None:
     assert shown.count("·") >= (50 - len(told)) // 3
 
 
-def test_rounds_without_news_are_folded_when_there_is_no_room() -> None:
+def test_idle_rounds_are_omitted_in_short_pane() -> None:
     view = sample.spread(sample.healthy(), {1: [("n1", "n3")], 40: [("n2", "n1")]})
     rounds = [line.split()[0] for line in lines(wave.rows(view, UiState(), 80, 9)) if line[:4].strip().isdigit()]
     assert rounds == ["0", "1", "40"]
 
 
-def test_rumours_are_picked_from_the_newest_on() -> None:
+def test_rumors_are_selected_newest_first() -> None:
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
     assert "“newer” from n1" in whole(wave.rows(view, UiState(), 80, 12))
     assert "“older” from n3" in whole(wave.rows(view, ui_state(rumour=1), 80, 12))

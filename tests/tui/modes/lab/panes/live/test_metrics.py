@@ -1,21 +1,22 @@
-"""What the judges say has room beside the curves."""
+"""The METRICS pane: check results and active faults."""
 
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui.reading import lines, whole
-from tests.tui.sample_views import NOW, healthy
+from tests.tui.sample_views import NOW, healthy, mock_up
 from tui.modes.lab.panes import pulse
 from tui.modes.lab.panes.live import metrics
 from tui.state import UiState
 
 
 @pytest.mark.parametrize("width", range(31, 60))
-def test_green_lights_are_told_in_whole_words(width: int) -> None:
+def test_passing_checks_use_whole_words(width: int) -> None:
     assert whole(metrics.rows(healthy(), UiState(), width, 12)).endswith(
         "10/10 checks pass: 8 invariants, linearizable, no lost writes"
     )
@@ -39,7 +40,7 @@ def test_passing_count_excludes_violated_checks() -> None:
 
 
 def _judged(*violated: str) -> ClusterView:
-    """A lab whose judges turned these lights red, in this order, and which has counted 1541 writes."""
+    """Return a view with these checks violated, in this order, and 1541 counted writes."""
     counted = e.AckedCounted(NOW, 1541, 0, ())
     return fold_all(
         healthy(),
@@ -57,7 +58,7 @@ def _told(*violated: str, width: int = 38) -> list[str]:
     return [line.strip() for line in lines(metrics.rows(_judged(*violated), UiState(), width, 10))]
 
 
-def test_lost_writes_stand_before_every_other_red_light() -> None:
+def test_lost_writes_are_the_first_violation() -> None:
     red = [
         line
         for line in _told("leader completeness", "linearizable", "log matching", "reads are fresh", "acked")
@@ -69,7 +70,15 @@ def test_lost_writes_stand_before_every_other_red_light() -> None:
 
 
 @pytest.mark.parametrize("width", range(31, 70))
-def test_no_green_light_is_cut(width: int) -> None:
+def test_passing_checks_are_not_truncated(width: int) -> None:
     told = " ".join(_told(width=width))
     assert [word for word in ("1541 writes kept", "linearizable", "invariants") if word not in told] == []
     assert "…" not in told
+
+
+def test_fault_duration_is_dropped_before_the_command_is_truncated() -> None:
+    view = mock_up()
+    held = view.faults[17]
+    held = replace(held, fault=replace(held.fault, text="partition n1,n2 | n3,n4,n5 for 45s"))
+    text = whole(metrics.rows(replace(view, faults={17: held}), UiState(), 38, 10))
+    assert "partition n1,n2 | n3,n4,n5 41.0 s" in text

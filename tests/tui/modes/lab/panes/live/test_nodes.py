@@ -1,4 +1,4 @@
-"""The node table: who stands in it, and what is said of each."""
+"""The NODES pane: rows, roles and the fault column."""
 
 from __future__ import annotations
 
@@ -27,23 +27,23 @@ from tui.state import UiState
         (Membership(("n2",), (), ("n1",)), True, ("", "")),
     ],
 )
-def test_a_pending_change_says_what_it_has_in_store(group: Membership, committed: bool, steps: tuple[str, str]) -> None:
+def test_pending_membership_change_is_shown(group: Membership, committed: bool, steps: tuple[str, str]) -> None:
     view = replace(EMPTY, group=GroupChanged("n1", 1, 5, 1, group, committed))
     assert (pending_step(view, "n1"), pending_step(view, "n2")) == steps
 
 
-def test_without_news_of_the_group_nothing_is_pending() -> None:
+def test_nothing_is_pending_without_membership_report() -> None:
     assert pending_step(EMPTY, "n1") == ""
 
 
-def test_a_filter_that_means_no_node_leaves_all_of_them() -> None:
+def test_filter_matching_no_node_shows_all_nodes() -> None:
     view = healthy()
     assert order(view, UiState(filter="n3")) == ["n3"]
     assert order(view, UiState(filter="RESIGN")) == order(view, UiState())
 
 
 @pytest.mark.parametrize(("width", "said"), [(44, "disk stuck"), (50, "disk stuck 1.9 s")])
-def test_half_a_duration_is_left_out(width: int, said: str) -> None:
+def test_duration_is_omitted_rather_than_truncated(width: int, said: str) -> None:
     view = healthy()
     node = view.nodes["n1"]
     assert node.state is not None
@@ -65,7 +65,7 @@ def test_roles_fall_back_to_letters(nodes: int, width: int) -> None:
     assert line_with(rows(views.healthy(nodes), ui_state(cursor=""), width, 20), " n3 ").split()[1] == "★L"
 
 
-def test_nodes_that_find_no_room_are_counted() -> None:
+def test_hidden_nodes_are_counted() -> None:
     shown = ["".join(text for text, _ in row).strip() for row in rows(fifty(), ui_state(cursor="n1"), 44, 12)]
     assert shown[-1] == "… 40 more"
     assert len(shown) == 12

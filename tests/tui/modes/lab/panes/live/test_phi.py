@@ -1,4 +1,4 @@
-"""A conviction looks like one, also to those who see no colour."""
+"""The PHI SUSPICION pane: the matrix and the verdicts."""
 
 import re
 
@@ -17,9 +17,7 @@ from tui.state import Row, UiState
 
 @pytest.mark.parametrize("shapes", [WIDE, WIDE_ASCII])
 @pytest.mark.parametrize(("phi_tenths", "convicted"), [(79, False), (80, True), (990, True)])
-def test_from_the_threshold_on_a_cell_has_the_shape_of_a_conviction(
-    shapes: tuple[str, ...], phi_tenths: int, convicted: bool
-) -> None:
+def test_suspected_cell_has_a_distinct_glyph(shapes: tuple[str, ...], phi_tenths: int, convicted: bool) -> None:
     assert (shapes[level(phi_tenths, 8.0)] == shapes[-1]) is convicted
 
 
@@ -28,12 +26,12 @@ def test_from_the_threshold_on_a_cell_has_the_shape_of_a_conviction(
     [(False, "n2 cleared n1 12.0 s ago"), (True, "n2 suspected n1 12.0 s ago: false")],
     ids=["cleared", "over"],
 )
-def test_a_verdict_that_is_over_says_how_old_it_is(convicted: bool, told: str) -> None:
+def test_past_verdict_shows_its_age(convicted: bool, told: str) -> None:
     verdict = e.Verdict("n2", NOW - 12 * SECOND, "n1", convicted, 81, "akka", 450_000)
     assert told in [line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))]
 
 
-def test_a_conviction_in_force_stands_without_an_age() -> None:
+def test_current_suspicion_has_no_age() -> None:
     verdict = e.Verdict("n2", NOW, "n1", True, 81, "akka", 450_000)
     assert "n2 suspects n1: false suspicion" in [
         line.strip() for line in lines(rows(fold_all(healthy(), [verdict]), UiState(), 36, 16))
@@ -41,7 +39,7 @@ def test_a_conviction_in_force_stands_without_an_age() -> None:
 
 
 @pytest.mark.parametrize(("left_us", "when"), [(300, "shortly"), (200_000, "in 200 ms")])
-def test_the_next_conviction_says_when(left_us: int, when: str) -> None:
+def test_next_suspicion_shows_countdown(left_us: int, when: str) -> None:
     view = healthy()
     state = view.nodes["n2"].state
     assert state is not None
@@ -51,7 +49,7 @@ def test_the_next_conviction_says_when(left_us: int, when: str) -> None:
 
 
 @pytest.mark.parametrize("convicted", [True, False], ids=["convicted", "cleared"])
-def test_a_verdict_since_the_last_report_counts_already(convicted: bool) -> None:
+def test_verdict_newer_than_report_is_applied(convicted: bool) -> None:
     view = healthy()
     state = view.nodes["n2"].state
     assert state is not None

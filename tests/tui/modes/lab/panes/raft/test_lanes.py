@@ -1,4 +1,4 @@
-"""Log lanes: columns are indexes, `!` is what the present leader's log contradicts."""
+"""The RAFT LOGS pane: entries, conflicts, ordering and scrolling."""
 
 from __future__ import annotations
 
@@ -40,24 +40,24 @@ def test_entries_before_the_oldest_run_are_unknown() -> None:
     assert drawn(state, None) == "···77┃7"
 
 
-def test_what_the_leader_contradicts_is_doomed_from_the_first_difference_on() -> None:
+def test_entries_from_first_conflict_are_overwritten() -> None:
     leader = log("n3", 7, 7, 8, 8, 8, commit=4, role="leader")
     assert drawn(log("n1", 7, 7, 7, 7, commit=2, term=7), leader) == "77┃!!"
     assert first_overwritten_index(log("n1", 7, 7, 7, 8, commit=2), leader) == 3
 
 
-def test_what_the_leader_holds_too_is_not_doomed() -> None:
+def test_matching_entries_are_not_overwritten() -> None:
     leader = log("n3", 7, 7, 7, 8, 8, commit=4, role="leader")
     assert first_overwritten_index(log("n1", 7, 7, 7, commit=1, term=7), leader) is None
 
 
-def test_older_entries_beyond_the_leaders_end_are_doomed_and_its_own_are_merely_newer_than_its_report() -> None:
+def test_only_older_term_entries_beyond_leaders_log_are_overwritten() -> None:
     leader = log("n3", 7, 8, commit=1, role="leader")
     assert first_overwritten_index(log("n1", 7, 7, 7, commit=1, term=7), leader) == 2
     assert first_overwritten_index(log("n1", 7, 8, 8, commit=1), leader) is None
 
 
-def test_a_leader_is_never_contradicted_by_itself_nor_by_an_older_one() -> None:
+def test_leaders_log_has_no_conflict_with_itself_or_older_leader() -> None:
     old = log("n4", 7, 7, commit=1, term=7, role="leader")
     new = log("n3", 7, 8, commit=1, term=8, role="leader")
     assert first_overwritten_index(new, old) is None
@@ -65,7 +65,7 @@ def test_a_leader_is_never_contradicted_by_itself_nor_by_an_older_one() -> None:
     assert first_overwritten_index(old, new) == 2
 
 
-def test_the_cut_stands_between_the_sides_and_says_what_each_is_worth() -> None:
+def test_side_separator_shows_quorum_status() -> None:
     rows = lanes.rows(sample.mock_up(), UiState(), 118, 20)
     text = lines(rows)
     seam = next(place for place, line in enumerate(text) if "B: 2 of 9 voters running, needs 5" in line)
@@ -103,7 +103,7 @@ def test_scrolling_goes_back_in_the_log() -> None:
     assert to_the_end[0][1][0].split()[0] == "10"
 
 
-def test_orders() -> None:
+def test_lanes_follow_sort_order() -> None:
     def named(order: str) -> list[str]:
         rows = lines(lanes.rows(sample.mock_up(), ui_state(order=order), 118, 20))
         return [
@@ -116,14 +116,14 @@ def test_orders() -> None:
     assert named("commit")[-2:] == ["n4", "n9"]
 
 
-def test_the_cursor_is_kept_in_sight_and_the_rest_is_counted() -> None:
+def test_selected_lane_is_visible_and_hidden_lanes_are_counted() -> None:
     view = sample.fifty(50)
     rows = lanes.rows(view, ui_state(cursor="n41"), 118, 12)
     assert line_with(rows, "n41").startswith("▸")
     assert "41 voters not shown" in lines(rows)[-1]
 
 
-def test_processes_that_do_not_run_say_since_when() -> None:
+def test_stopped_processes_show_duration() -> None:
     rows = lanes.rows(sample.no_leader(), UiState(), 118, 20)
     assert "down 2.4 s" in line_with(rows, " n3 ")
     assert "paused 2.4 s" in line_with(rows, " n5 ")
@@ -131,7 +131,7 @@ def test_processes_that_do_not_run_say_since_when() -> None:
     assert "fires 120 ms" in line_with(rows, " n1 ")
 
 
-def test_a_lane_that_ends_before_the_window_shows_its_end_and_what_is_doomed_of_it() -> None:
+def test_lane_before_window_shows_tail_and_conflicts() -> None:
     view = sample.mock_up()
     state = view.nodes["n3"].state
     assert state is not None

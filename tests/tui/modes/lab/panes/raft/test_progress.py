@@ -1,4 +1,4 @@
-"""The leader's own table of its followers, the truth beside it."""
+"""The REPLICATION pane: follower lag and its causes."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def test_lag_is_counted_from_the_leaders_last_entry() -> None:
     assert "✓" in line_with(rows, " n1 ")
 
 
-def test_what_a_new_leader_does_not_know_yet_is_no_lag() -> None:
+def test_unknown_match_index_is_not_lag() -> None:
     view = sample.healthy()
     leader = view.nodes["n3"]
     assert leader.state is not None
@@ -37,14 +37,14 @@ def test_the_worst_lag_has_the_longest_bar() -> None:
     assert cells["n4"] > cells["n7"] > cells["n5"]
 
 
-def test_a_stale_leaders_table_stands_below_and_says_that_it_can_commit_nothing() -> None:
+def test_stale_leaders_table_is_below_and_warns() -> None:
     text = lines(progress.rows(sample.mock_up(), UiState(), 118, 24))
     assert text[0].startswith("n3 is the leader in term 8: 9 voters, quorum 5")
     below = next(line for line in text if line.startswith("n4 is the leader in term 7"))
     assert "cannot commit" in below
 
 
-def test_causes_are_the_nearest_known() -> None:
+def test_most_direct_cause_is_shown() -> None:
     view = sample.healthy()
     plan = FaultPlan(
         links=(
@@ -63,7 +63,7 @@ def test_causes_are_the_nearest_known() -> None:
     assert line_with(rows, " n5 ").endswith("disk hangs")
 
 
-def test_the_process_is_a_nearer_cause_than_the_link() -> None:
+def test_process_cause_precedes_link_cause() -> None:
     view = sample.healthy()
     later = view.now_us + 3 * sample.SECOND
     events = [
@@ -74,7 +74,7 @@ def test_the_process_is_a_nearer_cause_than_the_link() -> None:
     assert line_with(progress.rows(fold_all(view, events), UiState(), 118, 12), "n1 ").endswith("down for 3.0 s")
 
 
-def test_an_old_answer_is_shown_as_bad() -> None:
+def test_old_ack_is_styled_bad() -> None:
     view = sample.healthy()
     state = view.nodes["n3"].state
     assert state is not None
@@ -82,5 +82,5 @@ def test_an_old_answer_is_shown_as_bad() -> None:
     assert style_of(progress.rows(fold(view, old), UiState(), 118, 12), "2.0 s") == "bad"
 
 
-def test_without_a_leader_nobody_replicates() -> None:
+def test_no_replication_without_leader() -> None:
     assert whole(progress.rows(sample.no_leader(), UiState(), 80, 9)) == "No leader, so no replication."
