@@ -76,7 +76,8 @@ def _entry(line: Folded, zero_us: int, width: int, who_cells: int, *, marked: bo
     room = max(0, width - indent - len(line.tail))
     tail = (line.tail, "accent")
     if len(line.text) > room >= WRAP_CELLS_MIN:
-        first, *rest = wrapped(line.text, room, style, lines_max=2)
+        text = "\N{NO-BREAK SPACE}".join(line.text.rsplit(" ", 1))  # never wrap a single word, as in "term 2"
+        first, *rest = wrapped(text, room, style, lines_max=2)
         if rest:
             return [(*head, first[1]), ((" " * indent, ""), rest[0][1], tail)]
     return [clip((*head, *clip(((whole_clauses(line.text, room), style),), room), tail), width)]
