@@ -58,6 +58,8 @@ async def test_demo_starts_with_the_question_and_a_running_clock(
         demo = load("stale-lock-holder").card.demo
         assert demo is not None
         assert demo.question in text_of(app, "stage")
+        assert not app.complaints
+    await app.context.controller(IncidentsMode).runs.close()
 
 
 @pytest.mark.exhaustive

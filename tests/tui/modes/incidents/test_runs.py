@@ -247,6 +247,18 @@ async def test_waiting_run_can_be_released_before_it_is_ready(tmp_path: Path, mo
     assert harness.run("broken").outcome is not None
 
 
+async def test_waiting_run_can_be_released_once_it_is_ready(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runs_module, "RunSession", Waiting)
+    monkeypatch.setattr(Waiting, "up", asyncio.Event())
+    Waiting.up.set()  # the session opens without suspending, so it exists as soon as the side is running
+    harness = await opened(tmp_path, scale=1.0)
+    async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
+        tasks.create_task(harness.incident_runs.run(SLUG, ("broken",), waits=True))
+        await harness.until(lambda view: view.going)
+        harness.incident_runs.go("broken")
+    assert harness.run("broken").outcome is not None
+
+
 async def test_run_stopped_during_startup_does_not_continue(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(runs_module, "RunSession", Waiting)
     monkeypatch.setattr(Waiting, "up", asyncio.Event())

@@ -199,6 +199,10 @@ def test_timeline_ends_with_a_legend_of_its_symbols(step: str, size: tuple[int, 
     assert {"─", "‖", "▒", "•", "┃"} <= used <= explained
 
 
+def test_run_without_scripted_narration_describes_its_fault() -> None:
+    assert "w1 is paused" in text_at("broken", _without_words(MOMENTS["broken runs"]), "stage_sentence", (114, 2))
+
+
 def test_inconclusive_run_is_reported_as_inconclusive() -> None:
     view = MOMENTS["over"]
     run = view.runs["canonical"]
