@@ -17,7 +17,7 @@ from pathlib import Path
 PACKAGES = ("cluster", "scenarios", "tui")
 # The start script moves the caller's PYTHONPATH here.
 SEARCHED_LAST = "FAULTLINE_PYTHONPATH"
-ENVIRONMENT = 4  # the exit code, as in tui/cli/exits.py
+EXIT_ENVIRONMENT = 4  # the exit code, as in tui/cli/exits.py
 
 
 def main() -> None:
@@ -28,7 +28,7 @@ def main() -> None:
         if os.environ.get("FAULTLINE_TRACEBACK"):
             sys.excepthook(type(error), error, error.__traceback__)
         sys.stderr.write(f"faultline: cannot start: {error!a} (set FAULTLINE_TRACEBACK=1 for the traceback)\n")
-        sys.exit(ENVIRONMENT)
+        sys.exit(EXIT_ENVIRONMENT)
 
 
 def _start() -> None:
@@ -38,7 +38,7 @@ def _start() -> None:
     for name in PACKAGES:
         if not _is_ours(name):
             sys.stderr.write(f"faultline: {_describe_overwritten_package(here, name)}\n")
-            sys.exit(ENVIRONMENT)
+            sys.exit(EXIT_ENVIRONMENT)
     gc.disable()  # imports create long-lived objects, and scanning them takes a fifth of the startup time
     if _opens_a_lab(sys.argv[1:]):
         from cluster.processes import prestart

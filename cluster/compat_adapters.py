@@ -9,13 +9,13 @@ from collections.abc import Sequence
 
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register_judge import RegisterJudge
+from cluster.check.register_judge import RegisterChecker
 from cluster.check.violation import VIOLATED
 from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Pair, Roster
-from cluster.core.raft.changes import why_refuse_change
+from cluster.core.raft.changes import change_rejection_reason
 from cluster.core.raft.machine import Raft
-from cluster.core.raft.ready import Change
+from cluster.core.raft.ready import ChangeMembership
 from cluster.core.types import NodeId
 
 
@@ -26,7 +26,7 @@ class Quick:
     """
 
     def __init__(self, operations: Sequence[Operation], state: State = None) -> None:
-        self._checker = RegisterJudge(operations, (state,))
+        self._checker = RegisterChecker(operations, (state,))
         self.state = ""
         self.place = NEVER
 
@@ -37,12 +37,12 @@ class Quick:
     def hear(self, steps: int) -> None:
         """Continue the check for at most this many steps."""
         if not self.state:
-            self._checker.hear(steps)
+            self._checker.advance(steps)
             self._copy_verdict()
 
     def hear_all(self) -> None:
         """Continue the check until there is a verdict."""
-        self._checker.judge_all()
+        self._checker.run_to_completion()
         self._copy_verdict()
 
     def _copy_verdict(self) -> None:
@@ -75,14 +75,14 @@ def pairs_of(command: BaseCommand, roster: Roster) -> tuple[Pair, ...]:
     return command.links_touched(roster)
 
 
-def raft_against(self: Raft, change: Change) -> str:
+def raft_against(self: Raft, change: ChangeMembership) -> str:
     """Return why the membership change would be rejected now, or "" if it can start."""
-    return why_refuse_change(self.state, change)
+    return change_rejection_reason(self.state, change)
 
 
 def _transfer_target(self: Raft) -> NodeId | None:
     """Return the target of the leadership transfer in progress, if there is one."""
-    transfer = self.state.handover
+    transfer = self.state.transfer
     return None if transfer is None else transfer.target
 
 

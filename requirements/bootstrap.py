@@ -31,19 +31,19 @@ from requirements.installers import (
     DEBIAN_HINT,
     Diagnosis,
     Installer,
+    command_succeeds,
     diagnose,
+    find_installers,
     installer_environ,
-    installers,
     last_line,
-    runs,
-    say,
+    log_status,
 )
-from requirements.locked import CHECKOUT, Trouble, parts
+from requirements.locked import CHECKOUT, BootstrapError, group_requirements
 
 EXIT_ENVIRONMENT = 4
 EXIT_INTERRUPTED = 130
 # The entry points of a lab with a dashboard. Importing them compiles everything that the first start needs.
-STARTED = ("tui.cli.live", "tui.cli.dashboard", "cluster.supervisor.process", "cluster.node.process")
+STARTUP_MODULES = ("tui.cli.live", "tui.cli.dashboard", "cluster.supervisor.process", "cluster.node.process")
 
 
 @dataclass(frozen=True)
@@ -108,7 +108,7 @@ def is_usable(env: Environment, asked_python: str) -> bool:
         "import os, sys, sysconfig; "
         "sys.exit(sys.version_info < (3, 11) or not os.path.isdir(sysconfig.get_path('purelib')))"
     )
-    return runs([env.python, "-I", "-c", probe])
+    return command_succeeds([env.python, "-I", "-c", probe])
 
 
 def remove(env: Environment) -> None:
@@ -118,26 +118,26 @@ def remove(env: Environment) -> None:
     if not env.venv.is_dir() or (
         any(env.venv.iterdir()) and not (env.unfinished.exists() or (env.venv / "pyvenv.cfg").is_file())
     ):
-        raise Trouble(f"{env.venv} exists and is not a virtual environment; move it away or set FAULTLINE_VENV")
+        raise BootstrapError(f"{env.venv} exists and is not a virtual environment; move it away or set FAULTLINE_VENV")
     shutil.rmtree(env.venv)
 
 
 @contextmanager
-def exclusive(env: Environment) -> Iterator[int]:
+def build_lock(env: Environment) -> Iterator[int]:
     """Hold the build lock and yield its descriptor. The lock file is outside the environment, which may be deleted."""
     path = env.venv.with_name(env.venv.name + ".lock")
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         lock = path.open("a")
     except OSError as error:
-        raise Trouble(
+        raise BootstrapError(
             f"cannot write {path.parent} ({error.strerror}); set FAULTLINE_VENV to a writable directory"
         ) from error
     with lock:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            say(f"waiting for another process to prepare {shown(env.venv)} ...")
+            log_status(f"waiting for another process to prepare {display_path(env.venv)} ...")
             fcntl.flock(lock, fcntl.LOCK_EX)
         yield lock.fileno()
 
@@ -157,28 +157,30 @@ def create(env: Environment) -> None:
     )
     if done.returncode != 0:
         reason = last_line(done.stderr)
-        raise Trouble(f"{base} cannot create a virtual environment ({reason}); install the venv module {DEBIAN_HINT}")
+        raise BootstrapError(
+            f"{base} cannot create a virtual environment ({reason}); install the venv module {DEBIAN_HINT}"
+        )
 
 
 def install(env: Environment, lock: int) -> list[str]:
     """Install the requirements with the first installer that succeeds. Return the optional packages it skipped."""
     failed = Diagnosis("no package installer found")
     with env.log.open("w+", encoding="utf-8", errors="replace") as log:
-        for installer in installers(env.python, env.venv):
-            work = Work(env, installer, log, lock)
-            outcome = work.all_at_once()
+        for installer in find_installers(env.python, env.venv):
+            work = InstallAttempt(env, installer, log, lock)
+            outcome = work.install_all()
             if isinstance(outcome, Diagnosis) and outcome.is_missing_wheel:
-                outcome = work.part_by_part()
+                outcome = work.install_by_group()
             if not isinstance(outcome, Diagnosis):
                 return outcome
             failed = outcome
     if failed.is_harmless:
         env.unfinished.unlink()
-    raise Trouble(f"{failed.meaning} (details: {env.log})")
+    raise BootstrapError(f"{failed.meaning} (details: {env.log})")
 
 
 @dataclass(frozen=True)
-class Work:
+class InstallAttempt:
     """An attempt to fill an environment with one installer. It gives the skipped packages, or a `Diagnosis`."""
 
     env: Environment
@@ -186,17 +188,17 @@ class Work:
     log: IO[str]
     lock: int
 
-    def all_at_once(self) -> list[str] | Diagnosis:
-        return self.perform(self.env.requirements) or []
+    def install_all(self) -> list[str] | Diagnosis:
+        return self.run_installer(self.env.requirements) or []
 
-    def part_by_part(self) -> list[str] | Diagnosis:
+    def install_by_group(self) -> list[str] | Diagnosis:
         """Install the required packages, then each optional one separately, skipping those without a wheel."""
         left_out: list[str] = []
         listed = self.env.venv / "faultline-part.txt"
         lock_text = (CHECKOUT / "uv.lock").read_text(encoding="utf-8")
-        for part in parts(self.env.kind, self.env.requirements.read_text(encoding="utf-8"), lock_text):
+        for part in group_requirements(self.env.kind, self.env.requirements.read_text(encoding="utf-8"), lock_text):
             listed.write_text(part.requirements, encoding="utf-8")
-            failed = self.perform(listed)
+            failed = self.run_installer(listed)
             if failed and not (part.name and failed.is_missing_wheel):
                 return replace(failed, is_harmless=False)  # other parts may be installed by now
             if failed:
@@ -204,7 +206,7 @@ class Work:
         listed.unlink()
         return left_out
 
-    def perform(self, requirements: Path) -> Diagnosis | None:
+    def run_installer(self, requirements: Path) -> Diagnosis | None:
         """Run the installer on a requirements file. Return None on success, otherwise the diagnosis."""
         command = [*self.installer.command, "-r", str(requirements)]
         self.log.write(f"$ {' '.join(command)}\n")
@@ -227,7 +229,7 @@ class Work:
 
 
 @contextmanager
-def compiled_meanwhile(env: Environment) -> Iterator[None]:
+def precompile_bytecode(env: Environment) -> Iterator[None]:
     """Compile our modules to bytecode while the block runs, and the dependencies after it, for a fast first start.
 
     Failures are ignored. The start compiles whatever is missing and reports any error.
@@ -245,7 +247,7 @@ def compiled_meanwhile(env: Environment) -> Iterator[None]:
     ours = begin("-m", "compileall", "-q", "cluster", "scenarios", "tui")
     try:
         yield
-        begin("-c", f"import {', '.join(STARTED)}").wait()
+        begin("-c", f"import {', '.join(STARTUP_MODULES)}").wait()
     except BaseException:
         ours.kill()
         raise
@@ -255,21 +257,21 @@ def compiled_meanwhile(env: Environment) -> Iterator[None]:
 
 def prepare(env: Environment, asked_python: str) -> None:
     """Create, repair or update the environment so that it matches its requirements."""
-    with exclusive(env) as lock:
+    with build_lock(env) as lock:
         if is_ready(env, asked_python):
             return  # a concurrent start has built it
-        say(f"preparing {shown(env.venv)} (first run, up to 20 s; longer on a busy machine) ...")
+        log_status(f"preparing {display_path(env.venv)} (first run, up to 20 s; longer on a busy machine) ...")
         if not is_usable(env, asked_python):
             remove(env)
             create(env)
         env.unfinished.touch()
-        with compiled_meanwhile(env):
+        with precompile_bytecode(env):
             left_out = install(env, lock)
         env.left_out.unlink(missing_ok=True)
         if left_out:
             env.left_out.write_text("".join(f"{name}\n" for name in left_out), encoding="utf-8")
             names = ", ".join(left_out)
-            say(f"no locked wheel of {names} for this platform; continuing without (see ./faultline doctor)")
+            log_status(f"no locked wheel of {names} for this platform; continuing without (see ./faultline doctor)")
         env.made_with.write_text(f"{asked_python}\n")
         # The development requirements include the runtime requirements.
         for kind in ("runtime", "dev") if env.kind == "dev" else (env.kind,):
@@ -277,7 +279,7 @@ def prepare(env: Environment, asked_python: str) -> None:
         env.unfinished.unlink()
 
 
-def shown(path: Path) -> str:
+def display_path(path: Path) -> str:
     return path.name if path.parent == CHECKOUT else str(path)
 
 
@@ -286,14 +288,14 @@ def main(argv: Sequence[str]) -> int:
     env = Environment(kind=argv[1], venv=Path(argv[2]))
     try:
         prepare(env, os.environ.get("FAULTLINE_PYTHON", ""))
-    except Trouble as trouble:
-        say(str(trouble))
+    except BootstrapError as trouble:
+        log_status(str(trouble))
         return EXIT_ENVIRONMENT
     except OSError as error:
-        say(f"cannot prepare {env.venv}: {error}")
+        log_status(f"cannot prepare {env.venv}: {error}")
         return EXIT_ENVIRONMENT
     except KeyboardInterrupt:
-        say(f"interrupted; the next start will repair {shown(env.venv)}")
+        log_status(f"interrupted; the next start will repair {display_path(env.venv)}")
         return EXIT_INTERRUPTED
     return 0
 

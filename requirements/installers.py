@@ -23,7 +23,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from requirements.locked import CHECKOUT, Trouble, locked_pip
+from requirements.locked import CHECKOUT, BootstrapError, locked_pip
 
 DOWNLOAD_TIMEOUT_S = 60
 PIP_WHEEL_BYTES_MAX = 16 * 2**20
@@ -114,17 +114,17 @@ class Installer:
     environ: Mapping[str, str]
 
 
-def say(line: str) -> None:
+def log_status(line: str) -> None:
     sys.stderr.write(f"faultline: {line}\n")
     sys.stderr.flush()
 
 
-def installers(python: Path, folder: Path) -> Iterator[Installer]:
+def find_installers(python: Path, folder: Path) -> Iterator[Installer]:
     """Yield the installers for the environment of `python`, fastest first. pip may be downloaded into `folder`."""
     locked = ("--no-deps", "--require-hashes", "--only-binary", ":all:")
     environ = installer_environ(os.environ)
     uv = shutil.which("uv")
-    if uv and runs([uv, "--version"]):
+    if uv and command_succeeds([uv, "--version"]):
         yield Installer("uv", (uv, "pip", "install", "--quiet", "--python", str(python), *locked), environ)
     pip = pip_command(python, folder)
     quiet = ("--quiet", "--no-compile", "--disable-pip-version-check", "--no-input")
@@ -162,7 +162,7 @@ def pip_settings(pip: Sequence[str]) -> dict[str, str]:
         [*pip, "config", "list"], stdin=subprocess.DEVNULL, capture_output=True, text=True, env=environ, check=False
     )
     if done.returncode != 0:
-        say(f"ignoring pip's configuration, which cannot be read: {' '.join(done.stderr.split())}")
+        log_status(f"ignoring pip's configuration, which cannot be read: {' '.join(done.stderr.split())}")
     # pip's precedence: the environment, then the command's section, then the global section.
     found: dict[str, str] = {}
     for section in ("global", "install", ":env:"):
@@ -172,7 +172,7 @@ def pip_settings(pip: Sequence[str]) -> dict[str, str]:
     return {**found, "PIP_CONFIG_FILE": os.devnull}
 
 
-def runs(command: Sequence[str | Path]) -> bool:
+def command_succeeds(command: Sequence[str | Path]) -> bool:
     """Run a command silently, and return whether it started and succeeded."""
     environ = installer_environ(os.environ)
     try:
@@ -185,9 +185,9 @@ def runs(command: Sequence[str | Path]) -> bool:
 def pip_command(python: Path, folder: Path) -> list[str]:
     """Return a pip command for the environment: this interpreter's pip, the environment's, or a downloaded wheel."""
     into = ["--python", str(python)]
-    if runs([sys.executable, "-m", "pip", *into, "--version"]):  # --python requires pip 22.3
+    if command_succeeds([sys.executable, "-m", "pip", *into, "--version"]):  # --python requires pip 22.3
         return [sys.executable, "-m", "pip", *into]
-    if runs([python, "-I", "-m", "ensurepip"]):
+    if command_succeeds([python, "-I", "-m", "ensurepip"]):
         return [str(python), "-m", "pip"]
     return [sys.executable, str(fetch_pip(folder) / "pip"), *into]
 
@@ -204,11 +204,11 @@ def fetch_pip(folder: Path) -> Path:
             reasons.append(str(error))
             continue
         if hashlib.sha256(body).hexdigest() != sha256:
-            raise Trouble(f"{name} from {source} does not match its locked hash; check your mirror or proxy")
+            raise BootstrapError(f"{name} from {source} does not match its locked hash; check your mirror or proxy")
         path = folder / name
         path.write_bytes(body)
         return path
-    raise Trouble(
+    raise BootstrapError(
         f"this Python has no pip, and downloading it failed ({reasons[-1]}); "
         f"check your connection, or install pip {DEBIAN_HINT}"
     )
@@ -221,7 +221,7 @@ def wheel_sources(url: str, name: str, index: str) -> Iterator[str]:
         try:
             page = download(page_url).decode(errors="replace")
         except (OSError, ValueError) as error:
-            say(f"cannot reach {page_url} ({error})")
+            log_status(f"cannot reach {page_url} ({error})")
         else:
             for href in re.findall(r"""href=["']([^"'#]+)""", page):
                 if href.rsplit("/", 1)[-1] == name:

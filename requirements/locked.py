@@ -18,12 +18,12 @@ PROJECT = "faultline"
 _REQUIREMENT = re.compile(r"^([A-Za-z0-9._-]+)==(?:.*\\\n)*.*\n", re.MULTILINE)
 
 
-class Trouble(Exception):
+class BootstrapError(Exception):
     """The environment cannot be built. The message is one line with the cause and the remedy."""
 
 
 @dataclass(frozen=True)
-class Part:
+class RequirementGroup:
     """An optional package `name` with its dependencies, or the required packages if `name` is empty."""
 
     name: str
@@ -36,18 +36,18 @@ def locked_pip(lock_text: str) -> tuple[str, str]:
         if package["name"] == "pip":
             wheel = package["wheels"][0]
             return wheel["url"], wheel["hash"].removeprefix("sha256:")
-    raise Trouble(
+    raise BootstrapError(
         "this Python has no pip, and uv.lock does not list it; "
         "install pip (Debian, Ubuntu: apt-get install python3-venv)"
     )
 
 
-def parts(kind: str, requirements: str, lock_text: str) -> list[Part]:
+def group_requirements(kind: str, requirements: str, lock_text: str) -> list[RequirementGroup]:
     """Split the requirements into the required packages, followed by one group per optional package."""
     packages = {package["name"]: package for package in tomllib.loads(lock_text)["package"]}
     project = packages.get(PROJECT)
     if project is None or kind == "native":
-        return [Part("", requirements)]
+        return [RequirementGroup("", requirements)]
     pinned = {match[1]: match[0] for match in _REQUIREMENT.finditer(requirements)}
     needed = _with_dependencies(_names(project["dependencies"]), packages)
     if kind == "dev":
@@ -55,10 +55,10 @@ def parts(kind: str, requirements: str, lock_text: str) -> list[Part]:
     extras = sorted(
         {name for names in project["optional-dependencies"].values() for name in _names(names)} & pinned.keys() - needed
     )
-    found = [Part("", "".join(text for name, text in pinned.items() if name in needed))]
+    found = [RequirementGroup("", "".join(text for name, text in pinned.items() if name in needed))]
     for extra in extras:
         together = _with_dependencies([extra], packages) - needed
-        found.append(Part(extra, "".join(text for name, text in pinned.items() if name in together)))
+        found.append(RequirementGroup(extra, "".join(text for name, text in pinned.items() if name in together)))
     return found
 
 

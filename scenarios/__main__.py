@@ -8,7 +8,7 @@ from pathlib import Path
 
 from cluster.core.errors import FaultlineError, ProtocolError, UsageError
 from scenarios.catalog import load
-from scenarios.run.runner import Front, run
+from scenarios.run.runner import UiProcess, run
 from scenarios.watch.request import REPLIES, Accepted, Refused, read_request
 
 
@@ -16,7 +16,7 @@ def main() -> int:
     try:
         request = read_request(sys.stdin.buffer)
         incident = load(request.slug)
-        run(incident, request.options, Path(request.runs), Front(sys.stdin.fileno(), _send_reply))
+        run(incident, request.options, Path(request.runs), UiProcess(sys.stdin.fileno(), _send_reply))
     except ProtocolError as error:
         sys.stderr.write(f"{error}\n")
         return 2

@@ -22,11 +22,11 @@ from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.text.input_files import read_input
 from cluster.text.input_limits import SPEC_BYTES_MAX
-from cluster.text.plaintext import NotText, text_of
-from scenarios.card.model import Card, choose, read_card
+from cluster.text.plaintext import TextDecodeError, decode_text
+from scenarios.card.model import IncidentSpec, parse_spec, resolve_settings
 from scenarios.model import Metamorphic
 from scenarios.records import Judgement, Params, Records
-from scenarios.seed_rows import Reported, rows
+from scenarios.seed_rows import ReportRow, rows
 
 _HERE = Path(__file__).parent
 FILE = "incident.toml"
@@ -48,7 +48,7 @@ class Oracle(Protocol):
 
 
 class Incident(msgspec.Struct, frozen=True):
-    card: Card
+    card: IncidentSpec
     play: Play
     oracle: Oracle
 
@@ -56,8 +56,8 @@ class Incident(msgspec.Struct, frozen=True):
 class Entry(msgspec.Struct, frozen=True):
     """One row of the incident list. `card` is None if the incident is unimplemented, or invalid as `wrong` explains."""
 
-    row: Reported
-    card: Card | None
+    row: ReportRow
+    card: IncidentSpec | None
     wrong: str = ""
 
     @property
@@ -65,26 +65,26 @@ class Entry(msgspec.Struct, frozen=True):
         return self.card.scenario.title if self.card is not None else self.row.seed.issue
 
 
-class CardsRead(msgspec.Struct, frozen=True):
+class SpecScan(msgspec.Struct, frozen=True):
     """The result of reading specs: the valid ones, and a one-line error per directory (`wrong`) for the others."""
 
-    cards: tuple[Card, ...]
+    cards: tuple[IncidentSpec, ...]
     wrong: dict[str, str]
 
 
-def entries(known: CardsRead | None = None) -> list[Entry]:
+def entries(known: SpecScan | None = None) -> list[Entry]:
     """Return every incident in the report's order, whether implemented or not."""
     known = known or read_all()
     return [_entry(row, known) for row in rows()]
 
 
-def _entry(row: Reported, known: CardsRead) -> Entry:
+def _entry(row: ReportRow, known: SpecScan) -> Entry:
     return Entry(
         row, next((card for card in known.cards if card.slug == row.slug), None), known.wrong.get(_folder(row.slug), "")
     )
 
 
-def errors_of_unlisted(known: CardsRead) -> list[str]:
+def errors_of_unlisted(known: SpecScan) -> list[str]:
     """Return the errors of invalid specs whose directory matches no row of the report."""
     reported = {_folder(row.slug) for row in rows()}
     return [why for folder, why in known.wrong.items() if folder not in reported]
@@ -98,7 +98,7 @@ def entry(slug: str) -> Entry:
     return _entry(known[slug], _read_files(file for file in _files() if file.parent.name == _folder(slug)))
 
 
-def cards() -> list[Card]:
+def load_specs() -> list[IncidentSpec]:
     """Return all specs, ordered by incident number. Raise `UsageError` if any is invalid."""
     known = read_all()
     for why in known.wrong.values():
@@ -106,13 +106,13 @@ def cards() -> list[Card]:
     return list(known.cards)
 
 
-def read_all() -> CardsRead:
+def read_all() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
     return _read_files(_files())
 
 
-def _read_files(files: Iterable[Path]) -> CardsRead:
-    found: list[Card] = []
+def _read_files(files: Iterable[Path]) -> SpecScan:
+    found: list[IncidentSpec] = []
     wrong: dict[str, str] = {}
     for file in files:
         try:
@@ -120,14 +120,14 @@ def _read_files(files: Iterable[Path]) -> CardsRead:
         except UsageError as error:
             first, *more = str(error).splitlines()
             wrong[file.parent.name] = first + (f" (and {len(more)} more)" if more else "")
-    return CardsRead(tuple(sorted(found, key=lambda card: card.scenario.n)), wrong)
+    return SpecScan(tuple(sorted(found, key=lambda card: card.scenario.n)), wrong)
 
 
-def _read(file: Path) -> Card:
+def _read(file: Path) -> IncidentSpec:
     data = read_input(str(file), SPEC_BYTES_MAX)
     try:
-        text = text_of(data)
-    except NotText as error:
+        text = decode_text(data)
+    except TextDecodeError as error:
         raise UsageError(f"{_display_path(file)}:{error.line}: {error.reason}") from None
     card = _parse_cached(text, _display_path(file))
     if _folder(card.slug) != file.parent.name:
@@ -138,8 +138,8 @@ def _read(file: Path) -> Card:
 
 
 @lru_cache(_SPEC_CACHE_SIZE)
-def _parse_cached(text: str, file: str) -> Card:
-    return read_card(text, file)
+def _parse_cached(text: str, file: str) -> IncidentSpec:
+    return parse_spec(text, file)
 
 
 def load(slug: str) -> Incident:
@@ -153,7 +153,7 @@ def load(slug: str) -> Incident:
     play = cast(Play, _import_part(f"{module}.play", ("METAMORPHIC", "workload")))
     oracle = cast(Oracle, _import_part(f"{module}.oracle", ("judge",)))
     for case in play.METAMORPHIC:
-        choose(card, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
+        resolve_settings(card, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
     return Incident(card, play, oracle)
 
 
@@ -188,7 +188,7 @@ def _import_error(file: Path, error: BaseException) -> str:
     return f"{location}: import failed: {type(error).__name__}: {' '.join(message.split())}"
 
 
-def beside(slug: str, name: str) -> Path:
+def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
     return _HERE.joinpath(*_module(slug).split(".")[1:], name)
 

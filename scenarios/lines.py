@@ -46,7 +46,7 @@ def digest(line: bytes) -> str:
     return hashlib.sha256(line.rstrip(b"\n")).hexdigest()
 
 
-def write_whole(path: Path, content: bytes) -> None:
+def write_atomically(path: Path, content: bytes) -> None:
     """Write a file atomically, through a rename. Raise `EnvironmentFailed` on error."""
     temporary = path.with_name(f".{path.name}")
     try:

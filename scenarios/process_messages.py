@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from cluster.net.framing import Codec
-from scenarios.card.links import Rule
+from scenarios.card.links import LinkRule
 
 
 class Start(msgspec.Struct, frozen=True):
@@ -58,7 +58,7 @@ class Route(msgspec.Struct, frozen=True, array_like=True, tag="route"):
     """Replace a proxy's link rules. Each rule covers one direction; a direction without one is healthy."""
 
     version: int
-    rules: tuple[Rule, ...]
+    rules: tuple[LinkRule, ...]
 
 
 class Set(msgspec.Struct, frozen=True, array_like=True, tag="set"):
@@ -140,7 +140,7 @@ class Done(msgspec.Struct, frozen=True, array_like=True, tag="done"):
     name: str
 
 
-Order = Go | Arm | Route | Set | Skew | Type | Finish  # runner to process
+RunnerMessage = Go | Arm | Route | Set | Skew | Type | Finish  # runner to process
 
 
 class Unwritten(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
@@ -151,6 +151,6 @@ class Unwritten(msgspec.Struct, frozen=True, array_like=True, tag="unwritten"):
 
 
 # Process to runner.
-Word = Hello | Armed | Ready | Traced | Acting | Routed | Skewed | Caught | Done | Unwritten
-ORDERS: Codec[Order] = Codec(Order)
-WORDS: Codec[Word] = Codec(Word)
+ProcessMessage = Hello | Armed | Ready | Traced | Acting | Routed | Skewed | Caught | Done | Unwritten
+RUNNER_CODEC: Codec[RunnerMessage] = Codec(RunnerMessage)
+PROCESS_CODEC: Codec[ProcessMessage] = Codec(ProcessMessage)

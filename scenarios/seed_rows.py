@@ -17,7 +17,7 @@ from scenarios.card.model import Mechanism, SeedRow
 FILE = Path(__file__).with_name("seed.toml")
 
 
-class Reported(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One row. `family` is the report's table and `seed.issue` the title; we assign `n`, `slug` and `mechanism`."""
 
     n: int
@@ -28,11 +28,11 @@ class Reported(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    incident: tuple[Reported, ...]
+    incident: tuple[ReportRow, ...]
 
 
 @cache
-def rows() -> tuple[Reported, ...]:
+def rows() -> tuple[ReportRow, ...]:
     """Return all rows in the report's order, which is by `n`. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _File).incident

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from xdist.remote import Producer
 
-from scenarios.catalog import cards
+from scenarios.catalog import load_specs
 from tests.scenarios.faultline_runs import ROOT
 from tests.thirds import assign_thirds, select_incidents
 from tests.workers import CPU_WORKERS, FIRST, LABS, ByKind
@@ -84,7 +84,7 @@ def test_listed_paths_and_tests_exist() -> None:
 
 
 def test_every_incident_has_its_third() -> None:
-    assert set(assign_thirds()) == {card.slug for card in cards()}
+    assert set(assign_thirds()) == {card.slug for card in load_specs()}
     assert sorted(slug for third in "012" for slug, turn in select_incidents(third).items() if turn) == sorted(
         assign_thirds()
     )

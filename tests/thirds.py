@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 
-from scenarios.catalog import cards, load
+from scenarios.catalog import load, load_specs
 from tests.workers import WAITING_WORKERS
 
 # Runs per incident besides its metamorphic cases: both variants, no faults, no workload, and one with an extra fault.
@@ -21,7 +21,7 @@ def select_incidents(third: str | None) -> dict[str, bool]:
 
 def assign_thirds() -> dict[str, int]:
     """Map each incident's slug to its group. The longest incident goes first, always into the shortest group."""
-    durations = {card.slug: _duration_s(card.slug) for card in cards()}
+    durations = {card.slug: _duration_s(card.slug) for card in load_specs()}
     totals = [0.0, 0.0, 0.0]
     groups = {}
     for slug in sorted(durations, key=lambda slug: (-durations[slug], slug)):

@@ -19,7 +19,7 @@ from xdist.remote import Producer
 from xdist.scheduler import LoadScheduling
 from xdist.workermanage import WorkerController
 
-from scenarios.catalog import cards
+from scenarios.catalog import load_specs
 
 _CORES = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 # Each worker spends several seconds on collection, so more than this gain nothing.
@@ -88,7 +88,7 @@ def kind(test: str) -> Kind:
 
 @cache
 def _alone() -> tuple[str, ...]:
-    return tuple(card.slug for card in cards() if card.scenario.alone)
+    return tuple(card.slug for card in load_specs() if card.scenario.alone)
 
 
 class ByKind(LoadScheduling):

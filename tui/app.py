@@ -23,24 +23,24 @@ from cluster.core.errors import FaultlineError
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.modes.registry import load_modes
-from tui.shell.command_palette import Actions
-from tui.shell.config import GAVE_A_COMMAND, OSC52, Config, choose
+from tui.shell.command_palette import ActionProvider
+from tui.shell.config import OSC52, SENT_COMMAND_KEY, Config, save_choice
 from tui.shell.controller import Context
-from tui.shell.copying import Copying
+from tui.shell.copying import CopyHandler
 from tui.shell.frame_clock import FPS, FPS_REDUCED, FrameClock
 from tui.shell.keyboard import Keyboard
 from tui.shell.mode import Mode
 from tui.shell.mode_set import Selector
 from tui.shell.motion import Motion, ReducedMotion
 from tui.shell.mouse import handle_click
-from tui.shell.overlays import ConfirmScreen, Overlay, taken_by_overlay
+from tui.shell.overlays import ConfirmScreen, Overlay, redirect_to_overlay
 from tui.shell.painter import Painter
-from tui.shell.privacy import public_text
-from tui.shell.quitting import Leaving
+from tui.shell.privacy import redact_paths
+from tui.shell.quitting import QuitHandler
 from tui.shell.screen import ModeScreen
 from tui.shell.store import Store
-from tui.shell.theming import Theming
-from tui.shell.urgent_events import awaited, takes_lead
+from tui.shell.theming import ThemeManager
+from tui.shell.urgent_events import is_key_result, is_new_leader
 from tui.state import UiState
 from tui.terminal.clipboard import Clipboard
 from tui.terminal.complete_frames import CompleteFrames
@@ -77,7 +77,7 @@ class FaultlineApp(App[None]):
 
     TITLE = "faultline"
     ENABLE_COMMAND_PALETTE = True
-    COMMANDS: ClassVar = {Actions}
+    COMMANDS: ClassVar = {ActionProvider}
     NOTIFICATION_TIMEOUT = TOAST_S
 
     def __init__(
@@ -108,20 +108,20 @@ class FaultlineApp(App[None]):
         self.context = Context(self.store, self, session, self.modes)
         self.keyboard = Keyboard(self.context)
         self._suspender = Suspender(self, session, self._resync)
-        self._leaving = Leaving(self, at_once=config.of("quit") == "at-once")
+        self._leaving = QuitHandler(self, at_once=config.of("quit") == "at-once")
         self.takes_mouse = config.of("mouse") == "on"
         command = config.of("clipboard")
         self._system_clipboard = Clipboard(self, options.kept, None if command == OSC52 else command)
-        self._copying = Copying(self, self._system_clipboard)
+        self._copying = CopyHandler(self, self._system_clipboard)
         self.lost = ""  # the error message, if the session ended unexpectedly
-        self._theming = Theming(self, theme, config, self._options.kept)
-        self.ground = self._theming.fit
+        self._theming = ThemeManager(self, theme, config, self._options.kept)
+        self.ground = self._theming.set_background
         self._sheet = ThemeStyles(self.current_theme)
 
     @property
     def complaints(self) -> list[str]:
         """The UI errors to print after the terminal has been restored."""
-        return [*self.painter.complaints.values(), *([self.lost] if self.lost else [])]
+        return [*self.painter.tracebacks.values(), *([self.lost] if self.lost else [])]
 
     @property
     def frame_due(self) -> bool:
@@ -136,8 +136,8 @@ class FaultlineApp(App[None]):
         if isinstance(self._motion, ReducedMotion):
             self.animation_level = "none"
         self.store.listen(self.request_frame)
-        self.store.listen(self._leaving.look)
-        self.app_resume_signal.subscribe(self, lambda _: self._suspender.back())
+        self.store.listen(self._leaving.poll)
+        self.app_resume_signal.subscribe(self, lambda _: self._suspender.resume())
         self.theme_changed_signal.subscribe(self, lambda _: self._restyle())
         await self._show_screen()
         self.run_worker(self._follow_session(), name="session", exit_on_error=False)
@@ -157,8 +157,8 @@ class FaultlineApp(App[None]):
         try:
             async for batch in self._session.events():
                 answers = self.store.feed(batch)
-                if self._clock is not None and any(awaited(event) for event in batch):
-                    self._clock.answer(news=any(takes_lead(event) for event in batch))
+                if self._clock is not None and any(is_key_result(event) for event in batch):
+                    self._clock.request_for_response(news=any(is_new_leader(event) for event in batch))
                 for answer in answers:
                     self.clear_notifications()  # the previous command's toast is out of date
                     if not answer.ok:
@@ -264,8 +264,8 @@ class FaultlineApp(App[None]):
     def on_mode_screen_pressed(self, message: ModeScreen.Pressed) -> None:
         if message.key == "ctrl+c":
             self.action_help_quit()
-        elif not taken_by_overlay(self.screen, message):
-            self._copying.drop()
+        elif not redirect_to_overlay(self.screen, message):
+            self._copying.clear_selection()
             if self.keyboard.press(message.key, message.character):
                 self._request_frame_at_once()
 
@@ -306,8 +306,8 @@ class FaultlineApp(App[None]):
             self.say(str(error), bad=True)
         else:
             if self.store.ui.newcomer:
-                choose(self._options.config, self._options.kept, GAVE_A_COMMAND, "yes")
-            self.store.asked(request, text)
+                save_choice(self._options.config, self._options.kept, SENT_COMMAND_KEY, "yes")
+            self.store.track_command(request, text)
 
     def confirm(self, text: str, sentence: str, typed: str, on_confirm: Callable[[], None]) -> None:
         """Open the confirmation dialog of a destructive command."""
@@ -323,7 +323,7 @@ class FaultlineApp(App[None]):
         has_audience = self.store.ui.presenting or self.modes.current(self.store.ui).for_audience
         timeout = TOAST_S_PRESENTING if has_audience else TOAST_S
         if has_audience:
-            text = public_text(text)
+            text = redact_paths(text)
         self.notify(legible(text), severity="error" if bad else "information", markup=False, timeout=timeout)
 
     def open(self, what: str, *arguments: object) -> None:
@@ -339,9 +339,9 @@ class FaultlineApp(App[None]):
                     self.keyboard.run_help_entry,
                 )
             case "shell":
-                self._suspender.go()
+                self._suspender.suspend()
             case "themes":
-                self._theming.ask()
+                self._theming.open_picker()
             case _:
                 self.push_screen(self.modes.load_overlay(what)(self._sheet, self.painter, *arguments))
                 self._request_frame_at_once()
@@ -376,7 +376,7 @@ class FaultlineApp(App[None]):
 
     def action_help_quit(self) -> None:
         """Handle ctrl+c on any screen: copy the selected text if there is any, otherwise quit."""
-        if not self._copying.take_selected():
+        if not self._copying.copy_selection():
             self.leave()
 
     def panes(self) -> int:

@@ -13,15 +13,15 @@ from typing import Any
 
 import click
 
-from cluster.commands.quantities import both_readings, read_duration, read_number, read_pace, read_range
-from cluster.commands.spelling import named
+from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, read_ops_rate, read_range
+from cluster.commands.spelling import match_name
 from cluster.core.types import SECOND, Micros
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
 
 def _spellings_hint(text: str) -> str:
     """Return an error suffix with the unambiguous spellings of `text`, or "" if it is not ambiguous."""
-    ways = both_readings(text)
+    ways = ambiguous_readings(text)
     return f" (write {' or '.join(ways)})" if ways else ""
 
 
@@ -87,9 +87,9 @@ class OperationsPerSecond(DecimalNumber):
     """Operations per second: `40`, `40/s`."""
 
     def _read(self, text: str) -> float | None:
-        return read_pace(text)
+        return read_ops_rate(text)
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:
     """Return the name in `known` that `text` is a variant spelling of, or `text` for the caller to reject."""
-    return named(text, known) or text
+    return match_name(text, known) or text

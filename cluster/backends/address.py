@@ -30,7 +30,7 @@ _HOST_PORT = re.compile(r"(?:\[([0-9A-Fa-f:.]+(?:%\w+)?)\]|([^:\[\]\s]*))(?::(.*
 _ENCODING_ADVICE = "percent-encode @ : / ? # % and commas in a password as %40 %3A %2F %3F %23 %25 %2C"
 
 
-class AddressForm(msgspec.Struct, frozen=True):
+class UrlFormat(msgspec.Struct, frozen=True):
     """The URL format of one kind of server.
 
     Attributes:
@@ -78,7 +78,7 @@ class Address(msgspec.Struct, frozen=True):
     options: dict[str, str] = {}
 
     @property
-    def where(self) -> str:
+    def endpoint(self) -> str:
         """HOST:PORT or the socket path, without credentials, for messages and logs."""
         if not self.host:
             return self.path
@@ -90,12 +90,12 @@ class Address(msgspec.Struct, frozen=True):
         """The complete URL, including the password."""
         userinfo = quote(self.user, safe="") + (f":{quote(self.password, safe='')}" if self.password else "")
         credentials = f"{userinfo}@" if userinfo else ""
-        server = self.where if self.host else ""
+        server = self.endpoint if self.host else ""
         query = f"?{urlencode(self.options)}" if self.options else ""
         return f"{self.scheme}://{credentials}{server}{quote(self.path)}{query}"
 
 
-def read(form: AddressForm, text: str) -> tuple[Address, ...]:
+def parse_urls(form: UrlFormat, text: str) -> tuple[Address, ...]:
     """Parse comma-separated URLs. A URL may list several hosts, which share its scheme, credentials and options.
 
     Raise `UsageError` with the problem and the expected format.
@@ -112,7 +112,7 @@ def _without_quotes(text: str) -> str:
     return text.strip().strip(_QUOTES).strip()
 
 
-def _addresses_in(form: AddressForm, text: str) -> Iterator[Address]:
+def _addresses_in(form: UrlFormat, text: str) -> Iterator[Address]:
     match = _URL.match(text)
     if match is None:
         raise UsageError(f"expected a URL such as {form}{_suggested_url(form, text)}")
@@ -134,7 +134,7 @@ def _addresses_in(form: AddressForm, text: str) -> Iterator[Address]:
         yield _with_host_and_port(form, common, host.strip(), safe_to_quote="@" in server)
 
 
-def _suggested_url(form: AddressForm, text: str) -> str:
+def _suggested_url(form: UrlFormat, text: str) -> str:
     """Return a "did you mean" hint for a bare host or a mistyped `://`, or "" if there is no safe suggestion."""
     if "@" in text:
         return ""  # the text may contain a password
@@ -147,7 +147,7 @@ def _suggested_url(form: AddressForm, text: str) -> str:
     return f" (did you mean {form.plain}://{bare}?)" if is_host else ""
 
 
-def _credentials(form: AddressForm, server: str) -> tuple[str, str, str]:
+def _credentials(form: UrlFormat, server: str) -> tuple[str, str, str]:
     """Split the authority part of a URL into `(user, password, hosts)`."""
     before, at, hosts = server.rpartition("@")
     if "@" in before and "," in before:
@@ -158,7 +158,7 @@ def _credentials(form: AddressForm, server: str) -> tuple[str, str, str]:
     return unquote(user), unquote(password), hosts
 
 
-def _with_host_and_port(form: AddressForm, common: Address, text: str, *, safe_to_quote: bool) -> Address:
+def _with_host_and_port(form: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
     """Return `common` with the host and port in `text`. `safe_to_quote` means that `text` holds no password."""
     if text.count(":") > 1 and not text.startswith("["):
         raise UsageError(f"an IPv6 address needs brackets: expected {form.plain}://[::1]:{form.port}")
@@ -177,7 +177,7 @@ def _with_host_and_port(form: AddressForm, common: Address, text: str, *, safe_t
     return msgspec.structs.replace(common, host=host.lower(), port=int(port))
 
 
-def _database(form: AddressForm, path: str) -> str:
+def _database(form: UrlFormat, path: str) -> str:
     number = path.strip("/")
     if not number:
         return ""
@@ -188,7 +188,7 @@ def _database(form: AddressForm, path: str) -> str:
     raise UsageError(f"unexpected path in the URL of {form.what}: expected {form}")
 
 
-def _options(form: AddressForm, scheme: str, query: str) -> dict[str, str]:
+def _options(form: UrlFormat, scheme: str, query: str) -> dict[str, str]:
     names = {**form.files, **form.options}
     found = {}
     for name, value in parse_qsl(query, keep_blank_values=True):
@@ -201,7 +201,7 @@ def _options(form: AddressForm, scheme: str, query: str) -> dict[str, str]:
     return found
 
 
-def _file(form: AddressForm, scheme: str, name: str, value: str) -> str:
+def _file(form: UrlFormat, scheme: str, name: str, value: str) -> str:
     """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
     if scheme != form.secure:
         raise UsageError(f"{name} requires TLS: expected {form.secure}://HOST:{form.secure_port}?{name}=FILE")
@@ -214,8 +214,8 @@ def _file(form: AddressForm, scheme: str, name: str, value: str) -> str:
     return str(path)
 
 
-ETCD = AddressForm("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, also={"http": "etcd", "https": "etcds"})
-REDIS = AddressForm(
+ETCD = UrlFormat("etcd", "etcd", "etcds", 2379, 2379, TLS_FILES, also={"http": "etcd", "https": "etcds"})
+REDIS = UrlFormat(
     "Redis",
     "redis",
     "rediss",
@@ -235,4 +235,4 @@ REDIS = AddressForm(
     numbered=True,
     options={name: name for name in ("db", "username", "password", "ssl_cert_reqs", "ssl_check_hostname")},
 )
-MQTT = AddressForm("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILES)
+MQTT = UrlFormat("MQTT", "mqtt", "mqtts", 1883, 8883, TLS_FILES)

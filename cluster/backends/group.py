@@ -18,7 +18,7 @@ from typing import Any, Protocol, cast
 
 import msgspec
 
-from cluster.backends.address import AddressForm
+from cluster.backends.address import UrlFormat
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault
 from cluster.processes.zygote import Report
@@ -31,7 +31,7 @@ KINDS = {
 }
 
 # Locally installed programs that can replace the built-in servers: kind -> program name -> module that starts it.
-STAND_INS = {
+INSTALLED_PROGRAMS = {
     "redis": {"redis-server": "cluster.backends.redis.local"},
     "etcd": {"etcd": "cluster.backends.etcd.local"},
     "mqtt": {"mosquitto": "cluster.backends.mqtt.local"},
@@ -81,13 +81,13 @@ class Group:
     # One URL per server, in the order of `GroupSpec.names`. Processes see them as `process.backends[NAME]`.
     urls: tuple[str, ...]
     # Whether the servers inject faults on the links between them themselves.
-    breaks_links = False
+    injects_link_faults = False
     # The peer listen addresses of servers that cannot inject link faults themselves. A proxy is placed before each.
     peers: tuple[str, ...] = ()
     # Whether the servers keep running while the run is frozen, because their clocks cannot be stopped.
-    awake = False
+    runs_while_frozen = False
     # The exit status of a server that exits deliberately and may be restarted, or 0 if servers never do.
-    leaves_with = 0
+    voluntary_exit_status = 0
 
     async def open(self) -> None:
         """Set up resources in the runner's process, before the first server starts."""
@@ -99,17 +99,17 @@ class Group:
         """
         raise NotImplementedError
 
-    async def answers(self, name: str) -> None:
+    async def wait_ready(self, name: str) -> None:
         """Wait until the server responds to requests. The caller must apply a timeout and watch for process exit."""
         raise NotImplementedError
 
-    def heard(self, report: Report) -> None:
+    def on_process_report(self, report: Report) -> None:
         """Handle a state change of a server process: started, stopped, continued or exited."""
 
     async def watch(self) -> None:
         """Monitor the servers for the duration of the run."""
 
-    def retune(self, options: Mapping[str, Any]) -> None:
+    def update_options(self, options: Mapping[str, Any]) -> None:
         """Apply changed options to running servers. Options that a server reads only at startup are unaffected."""
 
     def resolve(self, role: str) -> tuple[str, ...]:
@@ -122,10 +122,10 @@ class Group:
         Links are identified by process names. Links with an endpoint outside this group are ignored.
         """
 
-    async def stand(self) -> None:
+    async def freeze(self) -> None:
         """Suspend the expiry of stored data, because the run is being frozen."""
 
-    async def go_on(self) -> None:
+    async def resume(self) -> None:
         """Resume expiry after a freeze, with the remaining TTLs unchanged."""
 
     def close(self) -> None:
@@ -145,13 +145,13 @@ class Kind(Protocol):
 
     PACKAGES: tuple[str, ...]
     PRELOADS: tuple[str, ...]
-    URLS: AddressForm | None
+    URLS: UrlFormat | None
     CHECK: str
     PORTS_EACH: int
 
     def prepare(self, spec: GroupSpec, trace: Trace) -> Group: ...
 
 
-def kind_of(name: str, program: str = "") -> Kind:
+def load_backend_kind(name: str, program: str = "") -> Kind:
     """Import the module of a backend kind, or of the installed `program` that replaces its built-in servers."""
-    return cast(Kind, importlib.import_module(STAND_INS[name][program] if program else KINDS[name]))
+    return cast(Kind, importlib.import_module(INSTALLED_PROGRAMS[name][program] if program else KINDS[name]))

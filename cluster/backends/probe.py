@@ -18,14 +18,14 @@ from collections.abc import Mapping
 
 import msgspec
 
-from cluster.backends.address import Address, AddressForm, read
-from cluster.backends.group import kind_of
-from cluster.backends.reachability import speaks_tls, tls_context_of, why_unreachable
+from cluster.backends.address import Address, UrlFormat, parse_urls
+from cluster.backends.group import load_backend_kind
+from cluster.backends.reachability import build_tls_context, diagnose_connection, speaks_tls
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes import launch
 
-CHECK_S = 4.0
-WITHIN_S = 10.0
+CHECK_TIMEOUT_S = 4.0
+PROBE_TIMEOUT_S = 10.0
 
 
 class ProbeRequest(msgspec.Struct, frozen=True):
@@ -48,14 +48,14 @@ class ProbeResult(msgspec.Struct, frozen=True):
     least_ms: int = 0
 
 
-def ask(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
+def probe_backends(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
     """Probe backends, and return the results by name. Raise `EnvironmentFailed` if the probe crashes or times out."""
     process = launch.start("cluster.backends.probe", msgspec.msgpack.encode(questions))
     with process:
         try:
-            stdout, stderr = process.communicate(timeout=WITHIN_S)
+            stdout, stderr = process.communicate(timeout=PROBE_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            raise EnvironmentFailed(f"{_all_addresses(questions)}: no response within {WITHIN_S:g} s") from None
+            raise EnvironmentFailed(f"{_all_addresses(questions)}: no response within {PROBE_TIMEOUT_S:g} s") from None
         finally:
             process.kill()
     if process.returncode:
@@ -66,11 +66,11 @@ def ask(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
 
 def _all_addresses(requests: Mapping[str, ProbeRequest]) -> str:
     urls = [(_address_form(request), url) for request in requests.values() for url in request.urls]
-    return ", ".join(address.where for form, url in urls for address in read(form, url))
+    return ", ".join(address.endpoint for form, url in urls for address in parse_urls(form, url))
 
 
-def _address_form(request: ProbeRequest) -> AddressForm:
-    form = kind_of(request.kind).URLS
+def _address_form(request: ProbeRequest) -> UrlFormat:
+    form = load_backend_kind(request.kind).URLS
     assert form is not None, "a backend with an address has a URL format"
     return form
 
@@ -81,23 +81,25 @@ async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult
 
 async def _check_servers(request: ProbeRequest) -> ProbeResult:
     form = _address_form(request)
-    module, _, function = kind_of(request.kind).CHECK.partition(":")
+    module, _, function = load_backend_kind(request.kind).CHECK.partition(":")
     check = getattr(importlib.import_module(module), function)
 
     async def check_server(url: str) -> ProbeResult:
-        (address,) = read(form, url)
+        (address,) = parse_urls(form, url)
         why = await _diagnose_connection(form, address)
         if why:
-            return ProbeResult(f"{address.where}: {why}")
+            return ProbeResult(f"{address.endpoint}: {why}")
         try:
-            async with asyncio.timeout(CHECK_S):
+            async with asyncio.timeout(CHECK_TIMEOUT_S):
                 return ProbeResult(least_ms=await check(address.url))
         except TimeoutError:
-            return ProbeResult(f"{address.where}: connected, but received no valid response within {CHECK_S:g} s")
+            return ProbeResult(
+                f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
+            )
         except (EnvironmentFailed, UsageError) as error:
             if address.scheme == form.plain and await speaks_tls(address):
-                return ProbeResult(f"{address.where}: the server requires TLS: use {form.secure}://HOST:PORT")
-            return ProbeResult(str(error) if address.where in str(error) else f"{address.where}: {error}")
+                return ProbeResult(f"{address.endpoint}: the server requires TLS: use {form.secure}://HOST:PORT")
+            return ProbeResult(str(error) if address.endpoint in str(error) else f"{address.endpoint}: {error}")
 
     results = await asyncio.gather(*map(check_server, request.urls))
     failed = [result.refused for result in results if result.refused]
@@ -106,15 +108,15 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
     return ProbeResult(least_ms=max(result.least_ms for result in results))
 
 
-async def _diagnose_connection(form: AddressForm, address: Address) -> str:
+async def _diagnose_connection(form: UrlFormat, address: Address) -> str:
     if address.scheme != form.secure:
-        return await why_unreachable(address)
+        return await diagnose_connection(address)
     files = {form.files[name]: name for name in ("cacert", "cert", "key")}
     try:
-        secure = tls_context_of(**{files[name]: value for name, value in address.options.items() if name in files})
+        secure = build_tls_context(**{files[name]: value for name, value in address.options.items() if name in files})
     except OSError as error:
         return f"cannot load the certificates: {error.strerror or error}"
-    return await why_unreachable(address, secure)
+    return await diagnose_connection(address, secure)
 
 
 async def _main() -> None:

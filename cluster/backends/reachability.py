@@ -12,7 +12,7 @@ import ssl
 
 from cluster.backends.address import Address
 
-PATIENCE_S = 3.0
+RESPONSE_TIMEOUT_S = 3.0
 _TLS_REFUSAL_WITHIN_S = 0.3
 _REASONS = {
     errno.ECONNREFUSED: "connection refused",
@@ -25,7 +25,7 @@ _REASONS = {
 }
 
 
-def tls_context_of(cacert: str = "", cert: str = "", key: str = "") -> ssl.SSLContext:
+def build_tls_context(cacert: str = "", cert: str = "", key: str = "") -> ssl.SSLContext:
     """Build a client TLS context that trusts `cacert`, or else the system CAs. Raise `OSError` for invalid files."""
     context = ssl.create_default_context(cafile=cacert or None)
     if cert:
@@ -33,10 +33,10 @@ def tls_context_of(cacert: str = "", cert: str = "", key: str = "") -> ssl.SSLCo
     return context
 
 
-async def why_unreachable(address: Address, secure: ssl.SSLContext | None = None) -> str:
+async def diagnose_connection(address: Address, secure: ssl.SSLContext | None = None) -> str:
     """Try to connect, with TLS if `secure` is given. Return the reason for failure, or "" on success."""
     try:
-        async with asyncio.timeout(PATIENCE_S):
+        async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             if address.host:
                 reader, writer = await asyncio.open_connection(address.host, address.port, ssl=secure)
             else:
@@ -46,7 +46,7 @@ async def why_unreachable(address: Address, secure: ssl.SSLContext | None = None
         finally:
             writer.close()
     except TimeoutError:
-        return f"no {'TLS ' if secure else ''}response within {PATIENCE_S:g} s"
+        return f"no {'TLS ' if secure else ''}response within {RESPONSE_TIMEOUT_S:g} s"
     except socket.gaierror as error:
         return f"host not found ({error.strerror})"
     except UnicodeError:
@@ -90,5 +90,5 @@ async def speaks_tls(address: Address) -> bool:
     unverified = ssl.create_default_context()
     unverified.check_hostname = False
     unverified.verify_mode = ssl.CERT_NONE
-    why = await why_unreachable(address, unverified) if address.host else "a Unix socket"
+    why = await diagnose_connection(address, unverified) if address.host else "a Unix socket"
     return not why or "certificate" in why

@@ -8,10 +8,10 @@ from typing import Protocol
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.observations import claim_of_turn, node_status, operation_of, requests_of, summarize_operation
-from cluster.causes.questions import how_it_stands, nodes_meant
-from cluster.causes.reasons import shortened
-from cluster.causes.story import Story
-from cluster.commands.mistakes import MISTAKES
+from cluster.causes.questions import describe_nodes, resolve_targets
+from cluster.causes.reasons import shorten_chain
+from cluster.causes.story import RunTrace
+from cluster.commands.mistakes import INJECTED_BUGS
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LightChanged
@@ -19,7 +19,7 @@ from cluster.telemetry.turns import REQUEST
 from cluster.telemetry.violations import ViolationDetail
 
 
-class Cited(Protocol):
+class CitedObservation(Protocol):
     """An observation that a checker cites as evidence (`check.violation.Observation`)."""
 
     @property
@@ -30,28 +30,28 @@ class Cited(Protocol):
     def text(self) -> str: ...
 
 
-def laws_judged(trace: Story) -> list[tuple[int, LightChanged]]:
+def list_violations(trace: RunTrace) -> list[tuple[int, LightChanged]]:
     """List the violations, each with the step at which a checker reported it."""
-    return [(one.step, one.event) for one in trace.happenings if isinstance(one.event, LightChanged)]
+    return [(one.step, one.event) for one in trace.events if isinstance(one.event, LightChanged)]
 
 
-def why_judged(
-    trace: Story, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
+def explain_violation(
+    trace: RunTrace, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
 ) -> list[Claim]:
     """Explain a violation that has no witness records, from the nodes, key and values that it names."""
     detail = law.detail or ViolationDetail()
     named = [node for node in nodes if node in detail.nodes]
-    leader = [node for node in nodes_meant(trace, ("leader",), nodes, step) if node not in named]
+    leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
     return [
         claims.InvariantViolated(step, law.light, law.evidence),
         *_requests(trace, detail, step),
         *(node_status(trace, node, step) for node in leader if named),
-        *shortened([*how_it_stands(trace, named or nodes, step), *_elections_won(trace, named, step)]),
-        *(claims.BugInjected(0, name) for name in mistakes if name in MISTAKES),
+        *shorten_chain([*describe_nodes(trace, named or nodes, step), *_elections_won(trace, named, step)]),
+        *(claims.BugInjected(0, name) for name in mistakes if name in INJECTED_BUGS),
     ]
 
 
-def _requests(trace: Story, detail: ViolationDetail, step: int) -> Iterator[Claim]:
+def _requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[Claim]:
     """List the newest write of each value and the newest read at each node that the violation names, newest first."""
     values = set(detail.values)
     readers = set(detail.nodes)
@@ -66,7 +66,7 @@ def _requests(trace: Story, detail: ViolationDetail, step: int) -> Iterator[Clai
             yield claims.ClientRequested(turn.step, turn.node, summarize_operation(operation))
 
 
-def _elections_won(trace: Story, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
+def _elections_won(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> Iterator[Claim]:
     for node in nodes:
         elected = trace.last_change(node, "role", step)
         if elected is not None and trace.value(node, "role", step) == "leader":

@@ -18,8 +18,8 @@ from typing import Any, Final
 import msgspec
 
 from cluster.causes.export import Export
-from cluster.causes.sentences import reason_of_loss, seconds, sentence_of_turn
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_loss, describe_turn, format_seconds
+from cluster.causes.story import RunTrace
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, node_number, sorted_by_number
 from cluster.telemetry.check_names import display_check
@@ -40,7 +40,7 @@ class _Slice(msgspec.Struct, frozen=True, gc=False):
     end: float
 
 
-def export_chrome(trace: Story, first: int, last: int) -> Export:
+def export_chrome(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as one JSON document."""
     turns = [turn for turn in trace.turns if first <= turn.step <= last]
     slices = _slices_of(turns)
@@ -96,22 +96,22 @@ def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
     }
 
 
-def _turns(turns: list[Turn], slices: list[_Slice], trace: Story) -> Iterator[Event]:
+def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator[Event]:
     for turn, bounds in zip(turns, slices, strict=True):
         delivery = trace.message(turn.trigger)
         changed = {changed.field: [changed.before, changed.after] for changed in turn.changed}
-        sentence = sentence_of_turn(turn, None if delivery is None else delivery.sent)
+        sentence = describe_turn(turn, None if delivery is None else delivery.sent)
         transit = (
             {}
             if delivery is None
             else {"message": delivery.sent.number, "under_way_us": turn.at_us - delivery.sent.at_us}
         )
         # Perfetto counts time from the first event of a file, which may be a part of a run.
-        args = {"step": turn.step, "at": seconds(turn.at_us), "told": sentence, **transit, **changed}
+        args = {"step": turn.step, "at": format_seconds(turn.at_us), "told": sentence, **transit, **changed}
         yield {**_slice(node_number(turn.node), bounds.begin, bounds.end, turn.took, turn.took), "args": args}
 
 
-def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: Story) -> Iterator[Event]:
+def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator[Event]:
     """Yield a slice for each leader term. It ends when the leader steps down, or at its last input before a crash."""
     spans: dict[NodeId, tuple[int, _Slice]] = {}  # node -> the term that it leads (0 if none), and the slice so far
     for turn, bounds in zip(turns, slices, strict=True):
@@ -134,7 +134,7 @@ def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: Story) -> Iter
             yield _slice(node_number(node), span.begin, span.end, f"leader of term {led}", "leader")
 
 
-def _term_led(trace: Story, turn: Turn) -> int:
+def _term_led(trace: RunTrace, turn: Turn) -> int:
     """Return the term that the node leads after this step, or 0 if it is not the leader."""
     term = trace.value(turn.node, "term", turn.step) if trace.value(turn.node, "role", turn.step) == "leader" else 0
     assert isinstance(term, int)
@@ -160,14 +160,14 @@ def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
                 }
 
 
-def _losses(turns: list[Turn], trace: Story) -> Iterator[Event]:
+def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
     """Yield one marker for all messages that a node loses at the same time, since a crash can lose hundreds."""
     lost: dict[tuple[NodeId, Micros, str], list[SentMessage]] = {}
     for turn in turns:
         for sent in turn.sent:
             if sent.kind != GOSSIP and (end := trace.message(sent.number)) is not None and end.lost is not None:
                 node = sent.sender if end.lost.where == "sender" else sent.receiver
-                lost.setdefault((node, end.lost.at_us, reason_of_loss(end.lost)), []).append(sent)
+                lost.setdefault((node, end.lost.at_us, describe_loss(end.lost)), []).append(sent)
     for (node, at_us, why), messages in lost.items():
         kinds = {sent.kind for sent in messages}
         receivers = sorted_by_number({sent.receiver for sent in messages})
@@ -181,11 +181,11 @@ def _losses(turns: list[Turn], trace: Story) -> Iterator[Event]:
         yield {**mark, "ts": float(at_us), "pid": _PROCESS, "tid": node_number(node), "args": args}
 
 
-def _faults(trace: Story, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
+def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
     """Yield slices for the faults active in a time range, packed into few tracks, and markers for violations."""
-    ends = {one.event.id: one.event.at_us for one in trace.happenings if isinstance(one.event, FaultEnded)}
+    ends = {one.event.id: one.event.at_us for one in trace.events if isinstance(one.event, FaultEnded)}
     free_from: list[Micros] = []  # for each track, the time at which it becomes free
-    for one in trace.happenings:
+    for one in trace.events:
         if isinstance(one.event, LightChanged) and begin_us <= one.event.at_us <= end_us:
             broken = {
                 "ph": "i",

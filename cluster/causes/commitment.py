@@ -15,28 +15,28 @@ from cluster.causes.entries import (
     count_quorum,
     creation_step,
     current_configuration,
+    entries_held_at,
     first_synced,
-    held,
     log_after,
 )
-from cluster.causes.observations import claim_of_turn, incomplete, summarize
-from cluster.causes.silence import faults_in_force, gaps_of, undelivered
-from cluster.causes.story import Message, Story
+from cluster.causes.observations import claim_of_turn, gap_claim, summarize
+from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
+from cluster.causes.story import RunTrace, TracedMessage
 from cluster.core.effects import FromPeer
-from cluster.core.raft.messages import Append, Appended, Install
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot
 from cluster.core.raft.ready import SnapshotInstalled
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.turns import RECORD, START, Turn
 
 
-def why_committed(trace: Story, node: NodeId, index: int, step: int) -> list[Claim]:
+def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
     """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
     rose = _first_commit(trace, node, index, step)
     answer = [] if rose is None else list(_why_commit_rose(trace, rose, index))
     gap = trace.gap_at(node, step)
     if rose is None and gap is not None:
-        answer.append(incomplete(gap, step))
-    for entry in reversed(held(trace, node, index, step)):
+        answer.append(gap_claim(gap, step))
+    for entry in reversed(entries_held_at(trace, node, index, step)):
         if entry.gone is not None:
             answer += _why_removed(trace, index, entry, entry.gone)
         elif rose is None and gap is None:
@@ -47,7 +47,7 @@ def why_committed(trace: Story, node: NodeId, index: int, step: int) -> list[Cla
 # ---- committed entries -----------------------------------------------------------------------------------------------
 
 
-def _commit_rises(trace: Story, node: NodeId, index: int, until: int) -> Iterator[Turn]:
+def _commit_rises(trace: RunTrace, node: NodeId, index: int, until: int) -> Iterator[Turn]:
     """Yield the turns in which the commit index of `node` reached `index`. Restarts reset it, so several may."""
     for turn in trace.changes_of(node, "commit", until):
         commit = turn.change("commit")
@@ -55,17 +55,17 @@ def _commit_rises(trace: Story, node: NodeId, index: int, until: int) -> Iterato
             yield turn
 
 
-def _first_commit(trace: Story, node: NodeId, index: int, until: int) -> Turn | None:
+def _first_commit(trace: RunTrace, node: NodeId, index: int, until: int) -> Turn | None:
     return next(_commit_rises(trace, node, index, until), None)
 
 
 def _is_leader_decision(turn: Turn) -> bool:
     """Check whether a commit index rose because the node counted a quorum, and not because it learned the value."""
-    from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, Append | Install)
+    from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, AppendEntries | InstallSnapshot)
     return not from_leader and turn.took not in (START, RECORD)
 
 
-def _why_commit_rose(trace: Story, rose: Turn, index: int) -> Iterator[Claim]:
+def _why_commit_rose(trace: RunTrace, rose: Turn, index: int) -> Iterator[Claim]:
     term = log_after(trace, rose).term_at(index) or 0
     if _is_leader_decision(rose):
         yield from _leader_decision(trace, rose, index)
@@ -80,7 +80,7 @@ def _why_commit_rose(trace: Story, rose: Turn, index: int) -> Iterator[Claim]:
         yield from _leader_decision(trace, decision, index)
     elif rose.took != RECORD:
         senders = [rose.sender] if rose.sender else []
-        yield from gaps_of(trace, senders, 0, rose.step) or gaps_of(trace, trace.nodes, 0, rose.step)
+        yield from gap_claims(trace, senders, 0, rose.step) or gap_claims(trace, trace.nodes, 0, rose.step)
 
 
 def _commit_source(rose: Turn) -> EntrySource:
@@ -91,7 +91,7 @@ def _commit_source(rose: Turn) -> EntrySource:
     return EntrySource.LEADER
 
 
-def _original_decision(trace: Story, index: int, term: int, until: int) -> Turn | None:
+def _original_decision(trace: RunTrace, index: int, term: int, until: int) -> Turn | None:
     """Find the first turn up to step `until` in which a leader committed this entry."""
     decisions = [
         turn for node in trace.nodes for turn in _commit_rises(trace, node, index, until) if _is_leader_decision(turn)
@@ -100,7 +100,7 @@ def _original_decision(trace: Story, index: int, term: int, until: int) -> Turn 
     return min(matching, key=lambda turn: turn.step, default=None)
 
 
-def _leader_decision(trace: Story, turn: Turn, index: int) -> Iterator[Claim]:
+def _leader_decision(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]:
     """Describe a leader's commit, its quorum and the acknowledgements that it had received."""
     term = log_after(trace, turn).term_at(index) or 0
     quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, ever=True)
@@ -111,7 +111,7 @@ def _leader_decision(trace: Story, turn: Turn, index: int) -> Iterator[Claim]:
     for earlier in trace.turns_before(turn):
         response = earlier.input.message if isinstance(earlier.input, FromPeer) else None
         if (
-            isinstance(response, Appended)
+            isinstance(response, AppendEntriesResponse)
             and response.accepted
             and response.match_index >= index
             and response.term == leader_term
@@ -124,19 +124,19 @@ def _leader_decision(trace: Story, turn: Turn, index: int) -> Iterator[Claim]:
     yield from _gaps_behind_quorum(trace, turn.node, quorum, turn.step)
 
 
-def _gaps_behind_quorum(trace: Story, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
+def _gaps_behind_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, step: int) -> list[Claim]:
     """Report the gaps that keep a quorum from being counted in full."""
     if quorum is None:
         leader = trace.value(node, "leader", step)
         nodes = (node, leader) if isinstance(leader, str) else (node,)
-        return gaps_of(trace, nodes, 0, step) or gaps_of(trace, trace.nodes, 0, step)
-    return gaps_of(trace, [voter for each in quorum.sets for voter in each.unknown], 0, step)
+        return gap_claims(trace, nodes, 0, step) or gap_claims(trace, trace.nodes, 0, step)
+    return gap_claims(trace, [voter for each in quorum.sets for voter in each.unknown], 0, step)
 
 
 # ---- entries that are not committed ----------------------------------------------------------------------------------
 
 
-def _why_not_committed(trace: Story, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
+def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
     node = entry.got.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
     obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
@@ -149,13 +149,13 @@ def _why_not_committed(trace: Story, index: int, entry: HeldEntry, step: int) ->
     yield from _gaps_behind_quorum(trace, node, quorum, step)
 
 
-def _obstacle(trace: Story, node: NodeId, term: int, step: int) -> Obstacle:
+def _obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
     if trace.value(node, "role", step) != "leader":
         return Obstacle.NOT_LEADER
     return Obstacle.ACKS_PENDING if trace.number(node, "term", step) == term else Obstacle.OLDER_TERM
 
 
-def _why_removed(trace: Story, index: int, entry: HeldEntry, gone: Turn) -> Iterator[Claim]:
+def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, gone: Turn) -> Iterator[Claim]:
     node = gone.node
     successor = log_after(trace, gone).term_at(index)
     truncated = gone.cut is not None and gone.cut[0] <= index
@@ -163,7 +163,7 @@ def _why_removed(trace: Story, index: int, entry: HeldEntry, gone: Turn) -> Iter
         return  # only the trace's knowledge of the term changed: it may be the same entry
     gap = trace.gap(node, entry.got.step, gone.step)
     if gap is not None:
-        yield incomplete(gap, gone.step)
+        yield gap_claim(gap, gone.step)
         return
     if truncated:
         removal = Removal.TRUNCATED
@@ -177,12 +177,12 @@ def _why_removed(trace: Story, index: int, entry: HeldEntry, gone: Turn) -> Iter
     yield from _gaps_behind_quorum(trace, node, quorum, until)
 
 
-def _replication(trace: Story, index: int, entry: HeldEntry, until: int) -> Iterator[Claim]:
+def _replication(trace: RunTrace, index: int, entry: HeldEntry, until: int) -> Iterator[Claim]:
     """Describe how a node got an entry and, if it sent the entry as leader, what happened to those messages."""
     node = entry.got.node
     gap = trace.gap(node, entry.got.step - 1, entry.got.step)
     if gap is not None:
-        yield incomplete(gap, until)
+        yield gap_claim(gap, until)
     elif entry.source is not None and _is_new(trace, index, entry):
         yield claims.EntryAppended(entry.got.step, node, index, entry.term, entry.source)
         if entry.source is not EntrySource.PROPOSAL:
@@ -192,24 +192,28 @@ def _replication(trace: Story, index: int, entry: HeldEntry, until: int) -> Iter
         outcomes = list(_delivery_outcomes(trace, follower, index, entry.term, deliveries, until))
         faults |= {claim.losses.fault for claim in outcomes if isinstance(claim, claims.EntryLost)}
         yield from outcomes
-    yield from faults_in_force(trace, (), until, until, faults)
+    yield from active_faults(trace, (), until, until, faults)
 
 
-def _is_new(trace: Story, index: int, entry: HeldEntry) -> bool:
+def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
     """Check that the node did not hold the same entry before, with a term that the trace did not show."""
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
-    previous = next((one for one in held(trace, entry.got.node, index, entry.got.step) if one.gone is entry.got), None)
+    previous = next(
+        (one for one in entries_held_at(trace, entry.got.node, index, entry.got.step) if one.gone is entry.got), None
+    )
     return previous is None or bool(previous.term and entry.term)
 
 
-def _messages_with_entry(trace: Story, index: int, entry: HeldEntry, until: int) -> dict[NodeId, list[Message]]:
+def _messages_with_entry(
+    trace: RunTrace, index: int, entry: HeldEntry, until: int
+) -> dict[NodeId, list[TracedMessage]]:
     """Map each follower to the messages in which the holder of an entry sent it."""
-    found: dict[NodeId, list[Message]] = {}
+    found: dict[NodeId, list[TracedMessage]] = {}
     for turn in trace.turns_of(entry.got.node, until):
         for sent in turn.sent if turn.step >= entry.got.step else ():
             message = sent.message
-            if not isinstance(message, Append):
+            if not isinstance(message, AppendEntries):
                 continue
             if not message.prev_index < index <= message.prev_index + len(message.entries):
                 continue
@@ -220,7 +224,7 @@ def _messages_with_entry(trace: Story, index: int, entry: HeldEntry, until: int)
 
 
 def _delivery_outcomes(
-    trace: Story, follower: NodeId, index: int, term: int, deliveries: list[Message], until: int
+    trace: RunTrace, follower: NodeId, index: int, term: int, deliveries: list[TracedMessage], until: int
 ) -> Iterator[Claim]:
     """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
     arrivals = sorted(
@@ -236,25 +240,27 @@ def _delivery_outcomes(
             return
     if arrivals:
         yield _refusal(trace, arrivals[-1], index, term)
-        yield from gaps_of(trace, (follower,), arrivals[0].step, until)
-    missing = undelivered(trace, deliveries, until)
+        yield from gap_claims(trace, (follower,), arrivals[0].step, until)
+    missing = classify_undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
         yield claims.EntryLost(step, follower, index, term, losses)
     for delivery in deliveries:
         if missing.pending[:1] == (delivery.sent.number,):
             yield claims.MessagePending(delivery.sent.step, summarize(delivery.sent), until)
-    yield from [incomplete(gap, until) for gap in missing.gaps]
+    yield from [gap_claim(gap, until) for gap in missing.gaps]
 
 
-def _acceptance(trace: Story, turn: Turn, index: int, term: int, until: int) -> list[Claim]:
+def _acceptance(trace: RunTrace, turn: Turn, index: int, term: int, until: int) -> list[Claim]:
     synced = first_synced(trace, turn.node, index, term, until)
-    gaps = gaps_of(trace, (turn.node,), creation_step(trace, index, term, until), until if synced is None else synced)
+    gaps = gap_claims(
+        trace, (turn.node,), creation_step(trace, index, term, until), until if synced is None else synced
+    )
     if gaps:
         return [claim_of_turn(trace, turn), *gaps]
     return [claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, synced, until)]
 
 
-def _refusal(trace: Story, turn: Turn, index: int, term: int) -> Claim:
+def _refusal(trace: RunTrace, turn: Turn, index: int, term: int) -> Claim:
     """Describe an AppendEntries that did not give the follower the entry, with the reason if the trace shows one."""
     rejection = _rejection(trace, turn) if trace.gap_at(turn.node, turn.step) is None else None
     if rejection is None:
@@ -262,13 +268,13 @@ def _refusal(trace: Story, turn: Turn, index: int, term: int) -> Claim:
     return claims.EntryRejected(turn.step, turn.node, index, term, turn.trigger, rejection, _append_of(turn).prev_index)
 
 
-def _append_of(turn: Turn) -> Append:
+def _append_of(turn: Turn) -> AppendEntries:
     assert isinstance(turn.input, FromPeer), "the turn received a message"
-    assert isinstance(turn.input.message, Append), "only AppendEntries carries entries"
+    assert isinstance(turn.input.message, AppendEntries), "only AppendEntries carries entries"
     return turn.input.message
 
 
-def _rejection(trace: Story, turn: Turn) -> Rejection | None:
+def _rejection(trace: RunTrace, turn: Turn) -> Rejection | None:
     """Return why a follower rejected the AppendEntries of a turn, or None if the trace shows no rejection.
 
     The response may wait for a disk write, so this applies the follower's rules (§5.1, §5.3) to its state.

@@ -16,8 +16,8 @@ from itertools import takewhile
 import msgspec
 
 from cluster.causes.sentences import entries_carried
-from cluster.causes.story import Story
-from cluster.core.raft.messages import Appended, Vote
+from cluster.causes.story import RunTrace
+from cluster.core.raft.messages import AppendEntriesResponse, RequestVoteResponse
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import LightChanged, ProcessChanged
 from cluster.telemetry.turns import (
@@ -33,7 +33,7 @@ from cluster.telemetry.turns import (
     START,
     VOTE_RESPONSE,
     WAKE,
-    Happening,
+    ExternalEvent,
     LostMessage,
     SentMessage,
     Turn,
@@ -48,8 +48,8 @@ NOTE = "note"  # a local event of one node
 FAULT = "fault"  # a fault, a process change or a violation
 FOLD = "fold"  # collapsed routine traffic
 HELD = "held"  # a message at which a live cluster has stopped
-FOLDED_LEAST = 3  # the minimum number of Raft messages in a fold
-TOGETHER_US = 20 * MS  # the maximum time between the first and the last message of a row
+FOLD_MESSAGES_MIN = 3  # the minimum number of Raft messages in a fold
+ROW_SPAN_MAX_US = 20 * MS  # the maximum time between the first and the last message of a row
 _ROUTINE = frozenset({APPEND, APPEND_RESPONSE, HEARTBEAT, HEARTBEAT_RESPONSE, SNAPSHOT, SNAPSHOT_RESPONSE, GOSSIP})
 _ROLE_THAT_AWAITS = {VOTE_RESPONSE: "candidate", PRE_VOTE_RESPONSE: "precandidate"}
 _RESPONSES = frozenset({APPEND_RESPONSE, HEARTBEAT_RESPONSE, SNAPSHOT_RESPONSE, *_ROLE_THAT_AWAITS})
@@ -75,7 +75,7 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     at_us: Micros
     messages: tuple[int, ...] = ()
     turns: tuple[Turn, ...] = ()
-    happenings: tuple[Happening, ...] = ()
+    happenings: tuple[ExternalEvent, ...] = ()
     inside: tuple[DiagramRow, ...] = ()
     took: str = ""
     kinds: tuple[tuple[str, int], ...] = ()
@@ -132,7 +132,7 @@ class _OpenRow:
         self.steps = [step]
         self.messages: list[int] = []
         self.turns: list[Turn] = []
-        self.happenings: list[Happening] = []
+        self.happenings: list[ExternalEvent] = []
         self._ahead: dict[NodeId, int] = {}
         self._closed: DiagramRow | None = None
 
@@ -161,7 +161,7 @@ class _OpenRow:
         return self._closed
 
 
-def diagram(trace: Story) -> tuple[DiagramRow, ...]:
+def build_rows(trace: RunTrace) -> tuple[DiagramRow, ...]:
     """Lay out a whole trace as rows."""
     return Diagram(trace).rows()
 
@@ -169,8 +169,8 @@ def diagram(trace: Story) -> tuple[DiagramRow, ...]:
 class Diagram:
     """Lays out a growing trace incrementally: each call of `rows` processes only the new records."""
 
-    def __init__(self, trace: Story) -> None:
-        self.story = trace
+    def __init__(self, trace: RunTrace) -> None:
+        self.trace = trace
         self._happenings = self._turns = self._losses = 0  # the numbers of records processed so far
         self._rows: list[_OpenRow] = []  # the newest rows, which can still grow
         self._older = _Folds()
@@ -187,22 +187,22 @@ class Diagram:
                 self._add_loss(record)
             else:
                 self._add_happening(record)
-        older = list(takewhile(lambda row: self._rows[-1].at_us - row.at_us > TOGETHER_US, self._rows))
+        older = list(takewhile(lambda row: self._rows[-1].at_us - row.at_us > ROW_SPAN_MAX_US, self._rows))
         self._rows = self._rows[len(older) :]
         self._older_count += len(older)
         for row in older:
             self._older.add(row)
         return self._older.rows_with(self._rows)
 
-    def _new_records(self) -> Iterable[Turn | LostMessage | Happening]:
+    def _new_records(self) -> Iterable[Turn | LostMessage | ExternalEvent]:
         """Return the unprocessed records by step. Within a step: faults, node inputs, losses, then violations."""
-        happenings = self.story.happenings[self._happenings :]
-        turns = self.story.turns[self._turns :]
-        losses = self.story.losses[self._losses :]
+        happenings = self.trace.events[self._happenings :]
+        turns = self.trace.turns[self._turns :]
+        losses = self.trace.losses[self._losses :]
         self._happenings += len(happenings)
         self._turns += len(turns)
         self._losses += len(losses)
-        records: list[tuple[int, int, Turn | LostMessage | Happening]] = [
+        records: list[tuple[int, int, Turn | LostMessage | ExternalEvent]] = [
             (one.step, 3 * isinstance(one.event, LightChanged), one) for one in happenings
         ]
         records += [(one.step, 1, one) for one in turns]
@@ -222,7 +222,7 @@ class Diagram:
         before = self._role_of.get(turn.node, "follower")
         if role is not None:
             self._role_of[turn.node] = role.after
-        delivery = self.story.message(turn.trigger) if turn.sender else None
+        delivery = self.trace.message(turn.trigger) if turn.sender else None
         if delivery is None:
             if (role is not None and turn.took not in (START, RECORD)) or turn.cut is not None or turn.took == WAKE:
                 row = self._new_row(NOTE, turn.step, turn.at_us)
@@ -269,12 +269,12 @@ class Diagram:
 
     def _joinable_row(self, key: object, at_us: Micros) -> _OpenRow | None:
         row = self._joinable.get(key)
-        return None if row is None or row.place < self._older_count or at_us - row.at_us > TOGETHER_US else row
+        return None if row is None or row.place < self._older_count or at_us - row.at_us > ROW_SPAN_MAX_US else row
 
     # ---- losses, faults, processes ------------------------------------------------------------------------------
 
     def _add_loss(self, lost: LostMessage) -> None:
-        delivery = self.story.message(lost.number)
+        delivery = self.trace.message(lost.number)
         assert delivery is not None, "a lost message has a traced sender"
         sent = delivery.sent
         key = (sent.step, sent.sender, sent.kind, lost.where, lost.why, lost.fault)
@@ -290,13 +290,13 @@ class Diagram:
             # Keep later votes below this row: one of them may decide the election in place of the lost vote.
             self._row_of[sent.receiver] = max(row.place, self._row_of.get(sent.receiver, 0))
 
-    def _add_happening(self, happening: Happening) -> None:
+    def _add_happening(self, happening: ExternalEvent) -> None:
         """Add a fault or process event. Events of one step share a row, and so do consecutive first starts."""
         row = self._rows[-1] if self._rows else None
         if (
             row is None
             or row.kind != FAULT
-            or not (row.steps[0] == happening.step or all(map(starts, (*row.happenings, happening))))
+            or not (row.steps[0] == happening.step or all(map(is_first_start, (*row.happenings, happening))))
         ):
             row = self._new_row(FAULT, happening.step, happening.event.at_us)
         row.join(happening.step)
@@ -305,14 +305,14 @@ class Diagram:
             self._row_of[happening.event.node] = row.place
 
 
-def starts(happening: Happening) -> bool:
+def is_first_start(happening: ExternalEvent) -> bool:
     """Check whether this is the first start of a process, and not the end of a crash or a pause."""
     return (
         isinstance(happening.event, ProcessChanged) and happening.event.state == "up" and not happening.previous_state
     )
 
 
-def is_broken_law(row: DiagramRow) -> bool:
+def is_violation_row(row: DiagramRow) -> bool:
     """Check whether a row shows an invariant violation."""
     return any(isinstance(one.event, LightChanged) for one in row.happenings)
 
@@ -324,9 +324,9 @@ def _has_visible_effect(turn: Turn) -> bool:
 
 def _is_rejection(sent: SentMessage) -> bool:
     match sent.message:
-        case Vote(granted=granted):
+        case RequestVoteResponse(granted=granted):
             return not granted
-        case Appended(accepted=accepted):
+        case AppendEntriesResponse(accepted=accepted):
             return not accepted
     return False
 
@@ -351,7 +351,7 @@ class _Folds:
         if row.routine:
             self.wait(row.closed())
             return
-        self._fold(quiet=row.at_us - self._before_us > TOGETHER_US)
+        self._fold(quiet=row.at_us - self._before_us > ROW_SPAN_MAX_US)
         self._rows.append(row.closed())
         self._before_us = row.at_us
 
@@ -382,7 +382,7 @@ class _Folds:
         """Fold the waiting rows, or emit them singly if there are few. With `quiet`, fold even gossip alone."""
         waiting = self._waiting
         routine = self._routine
-        if self._kinds.total() - self._kinds[GOSSIP] >= FOLDED_LEAST or (quiet and waiting and not routine):
+        if self._kinds.total() - self._kinds[GOSSIP] >= FOLD_MESSAGES_MIN or (quiet and waiting and not routine):
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
             last = self._last or max([row.last for row in waiting])
@@ -405,7 +405,7 @@ class _Folds:
             self.wait(row)
 
 
-def counted(row: DiagramRow) -> tuple[Counter[str], int]:
+def count_messages(row: DiagramRow) -> tuple[Counter[str], int]:
     """Return a row's message counts by kind, and the number of lost messages."""
     if row.kind == FOLD:
         return Counter(dict(row.kinds)), row.lost

@@ -10,7 +10,7 @@ import msgspec
 
 from cluster.causes.claims import EntrySource, Quorum, VoterSet
 from cluster.causes.log_replay import EMPTY_LOG, LogState
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.quorum import majority
 from cluster.core.raft.ready import MembershipChanged
@@ -27,7 +27,7 @@ class HeldEntry(msgspec.Struct, frozen=True):
     source: EntrySource | None = None
 
 
-def log_after(trace: Story, turn: Turn) -> LogState:
+def log_after(trace: RunTrace, turn: Turn) -> LogState:
     """Return the state of a node's log after one of its turns."""
     states = reversed(trace.logs.history(turn.node, turn.step))
     position = trace.position(turn)
@@ -36,7 +36,7 @@ def log_after(trace: Story, turn: Turn) -> LogState:
     )
 
 
-def held(trace: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
+def entries_held_at(trace: RunTrace, node: NodeId, index: int, until: int) -> list[HeldEntry]:
     """List the entries that `node` held at `index` up to step `until`, oldest first."""
     found: list[HeldEntry] = []
     current: HeldEntry | None = None
@@ -51,7 +51,7 @@ def held(trace: Story, node: NodeId, index: int, until: int) -> list[HeldEntry]:
     return found if current is None else [*found, current]
 
 
-def first_step_with_entry(trace: Story, node: NodeId, index: int) -> int | None:
+def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | None:
     """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
     turns = trace.changes_of(node, "last_index", trace.steps)
     return next(
@@ -73,7 +73,7 @@ def _configurations(turn: Turn) -> list[MembershipChanged]:
     return [report for report in turn.reports if isinstance(report, MembershipChanged)]
 
 
-def configuration_of_commit(trace: Story, turn: Turn) -> LeaderConfiguration | None:
+def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration | None:
     """Return the configuration in which a leader decided to commit in `turn`, or None if the trace does not show it.
 
     A commit can start the next phase of a membership change at once, so this is the configuration before the turn.
@@ -88,7 +88,7 @@ def configuration_of_commit(trace: Story, turn: Turn) -> LeaderConfiguration | N
     return None
 
 
-def current_configuration(trace: Story, node: NodeId, until: int) -> LeaderConfiguration | None:
+def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderConfiguration | None:
     """Return the last configuration of the newest leader whose term `node` has reached, or None if it is unknown."""
     term = trace.number(node, "term", until)
     reports = [
@@ -106,7 +106,7 @@ def current_configuration(trace: Story, node: NodeId, until: int) -> LeaderConfi
 
 
 def count_quorum(
-    trace: Story, configuration: LeaderConfiguration | None, index: int, term: int, until: int, *, ever: bool
+    trace: RunTrace, configuration: LeaderConfiguration | None, index: int, term: int, until: int, *, ever: bool
 ) -> Quorum | None:
     """Count the voters that hold an entry synced after step `until` or, with `ever`, at any time up to then.
 
@@ -125,19 +125,19 @@ def count_quorum(
     return Quorum(configuration.leader, tuple(sets))
 
 
-def _holds_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
+def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
     if trace.gap_at(node, until) is not None:
         return None
     state = trace.logs.at(node, until)
     return None if state.has_synced(index, 0) else state.has_synced(index, term)
 
 
-def first_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> int | None:
+def first_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> int | None:
     """Return the first step up to `until` at which the trace shows the entry synced by `node`."""
     return next((state.step for state in trace.logs.history(node, until) if state.has_synced(index, term)), None)
 
 
-def _ever_synced(trace: Story, node: NodeId, index: int, term: int, until: int) -> bool | None:
+def _ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
     if first_synced(trace, node, index, term, until) is not None:
         return True
     created = creation_step(trace, index, term, until)
@@ -148,9 +148,9 @@ def _ever_synced(trace: Story, node: NodeId, index: int, term: int, until: int) 
     return False
 
 
-def creation_step(trace: Story, index: int, term: int, until: int) -> int:
+def creation_step(trace: RunTrace, index: int, term: int, until: int) -> int:
     """Return the step at which a leader created an entry, or 0 if the trace does not show it."""
-    entries = (entry for node in trace.nodes for entry in held(trace, node, index, until))
+    entries = (entry for node in trace.nodes for entry in entries_held_at(trace, node, index, until))
     return min(
         (entry.got.step for entry in entries if entry.term == term and entry.source is EntrySource.PROPOSAL), default=0
     )

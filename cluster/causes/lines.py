@@ -13,11 +13,11 @@ from typing import Final
 import msgspec
 
 from cluster.causes.patterns import Pattern, Targets
-from cluster.causes.phrases import NUMBER, WordReader, pattern_in, targets_in
+from cluster.causes.phrases import NUMBER, WordReader, read_pattern, read_targets
 from cluster.commands import Command, parse
 from cluster.commands.grammar import UnknownVerb
 from cluster.commands.quantities import is_unit, read_duration
-from cluster.commands.words import Word, did_you_mean, missing, split, wrong
+from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word, split
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.telemetry.turns import FIELDS
@@ -37,7 +37,7 @@ ALIASES: Final = {
 _MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
 
 
-class Place(msgspec.Struct, frozen=True):
+class RunPosition(msgspec.Struct, frozen=True):
     """A position in a run. `kind` is "step", "message", "time" (µs), "begin", "end", "violation" or "pattern"."""
 
     kind: str
@@ -45,8 +45,8 @@ class Place(msgspec.Struct, frozen=True):
     pattern: Pattern | None = None
 
 
-class To(msgspec.Struct, frozen=True):
-    place: Place
+class GoTo(msgspec.Struct, frozen=True):
+    place: RunPosition
 
 
 class Move(msgspec.Struct, frozen=True):
@@ -94,7 +94,7 @@ class LabCommand(msgspec.Struct, frozen=True):
     command: Command
 
 
-class Go(msgspec.Struct, frozen=True):
+class Continue(msgspec.Struct, frozen=True):
     """Run for a duration. With 0, run to the end or, in a live cluster, until a breakpoint or the time limit."""
 
     for_us: Micros = 0
@@ -107,7 +107,7 @@ class Break(msgspec.Struct, frozen=True):
     off: bool = False
 
 
-class Futures(msgspec.Struct, frozen=True):
+class Branches(msgspec.Struct, frozen=True):
     """Switch to the branch `name`, or list the branches if it is empty."""
 
     name: str = ""
@@ -140,10 +140,10 @@ class Export(msgspec.Struct, frozen=True):
     last: int = 0
 
 
-Asked = (
-    To
+DebuggerCommand = (
+    GoTo
     | Move
-    | Go
+    | Continue
     | Break
     | Find
     | Why
@@ -151,7 +151,7 @@ Asked = (
     | Drop
     | DelayMessage
     | LabCommand
-    | Futures
+    | Branches
     | Undo
     | Compare
     | Save
@@ -160,14 +160,14 @@ Asked = (
 )
 
 
-def read(text: str) -> Asked:
+def parse_command(text: str) -> DebuggerCommand:
     """Parse one line of debugger input. Raise `UsageError`."""
     words = split(text, signs=False)
     if not words:
-        raise missing(text, "a command such as 'why'")
+        raise incomplete_command(text, "a command such as 'why'")
     parser = _PARSERS.get(command_name(text))
     if parser is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
-        return To(place_in(WordReader(text, words)))
+        return GoTo(read_position(WordReader(text, words)))
     if parser is None:
         return _lab_command(text, words[0])
     line = WordReader(text, words[1:])
@@ -187,10 +187,10 @@ def command_name(text: str) -> str:
     return ALIASES.get(first, first)
 
 
-def pattern(text: str) -> Pattern:
+def parse_pattern_line(text: str) -> Pattern:
     """Parse a line that contains only a pattern. Raise `UsageError`."""
     line = WordReader(text, split(text, signs=False))
-    found = pattern_in(line)
+    found = read_pattern(line)
     line.end()
     return found
 
@@ -229,26 +229,26 @@ _OTHER_NAMES: Final = {
 # ---- positions -------------------------------------------------------------------------------------------------------
 
 
-def place_in(line: WordReader) -> Place:
+def read_position(line: WordReader) -> RunPosition:
     """Parse a position: `877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or a pattern."""
     if line.next in ("begin", "end", "violation"):
-        return Place(line.take("").key)
+        return RunPosition(line.take("").key)
     line.skip("step")
     if NUMBER.match(line.next) and not is_unit(line.after):
-        return Place("step", int(line.take("").text))
+        return RunPosition("step", int(line.take("").text))
     if message_id := _MESSAGE_ID.match(line.next):
         line.take("")
-        return Place("message", int(message_id[1]))
+        return RunPosition("message", int(message_id[1]))
     if line.next[:1].isdigit():
         word = line.take("")
         unit = line.take("").text if line.next and is_unit(line.next) else ""  # `20 s`
         at_us = read_duration(word.text + unit)
         if at_us is None:
-            raise wrong(word, "a step such as 877, or a time such as 1.188s")
-        return Place("time", at_us)
+            raise invalid_word(word, "a step such as 877, or a time such as 1.188s")
+        return RunPosition("time", at_us)
     if not line.next:
-        raise missing(line.text, "a step, a message such as m906, a time or a pattern")
-    return Place("pattern", pattern=pattern_in(line))
+        raise incomplete_command(line.text, "a step, a message such as m906, a time or a pattern")
+    return RunPosition("pattern", pattern=read_pattern(line))
 
 
 # ---- one function per verb -------------------------------------------------------------------------------------------
@@ -259,26 +259,26 @@ def _steps(line: WordReader) -> int:
         return 1
     word = line.take("")
     if not NUMBER.match(word.text):
-        raise wrong(word, "a number of steps")
+        raise invalid_word(word, "a number of steps")
     return int(word.text)
 
 
-def _continue(line: WordReader) -> Go:
+def _continue(line: WordReader) -> Continue:
     if not line.next:
-        return Go()
+        return Continue()
     word = line.take("")
     for_us = read_duration(word.text)
     if not for_us or for_us < 0:
-        raise wrong(word, "a duration such as 5s")
-    return Go(for_us)
+        raise invalid_word(word, "a duration such as 5s")
+    return Continue(for_us)
 
 
 def _break(line: WordReader) -> Break:
     if not line.next or line.skip("off"):
         return Break(off=line.text.strip().lower().endswith("off"))
     if not line.skip("on"):
-        raise wrong(line.take(""), "'on' or 'off'", ("on", "off"))
-    return Break(pattern_in(line))
+        raise invalid_word(line.take(""), "'on' or 'off'", ("on", "off"))
+    return Break(read_pattern(line))
 
 
 def _why(line: WordReader) -> Why:
@@ -292,19 +292,19 @@ def _why(line: WordReader) -> Why:
     if line.skip("step") or NUMBER.match(line.next):
         word = line.take("a step such as 877")
         if not NUMBER.match(word.text):
-            raise wrong(word, "a step such as 877")
+            raise invalid_word(word, "a step such as 877")
         return Why(step=int(word.text))
-    return Why(pattern=pattern_in(line))
+    return Why(pattern=read_pattern(line))
 
 
 def _show(line: WordReader) -> Show:
     all_nodes = line.skip("all") or line.next in ("", *PARTS)
-    nodes = () if all_nodes else targets_in(line)
+    nodes = () if all_nodes else read_targets(line)
     if not line.next:
         return Show(nodes)
     word = line.take("")
     if word.key not in (*PARTS, *FIELDS):
-        raise wrong(word, f"{', '.join(PARTS)} or a field such as term", (*PARTS, *FIELDS))
+        raise invalid_word(word, f"{', '.join(PARTS)} or a field such as term", (*PARTS, *FIELDS))
     return Show(nodes, word.key)
 
 
@@ -312,7 +312,7 @@ def _message_number(line: WordReader) -> int:
     word = line.take("a message such as m906")
     message_id = _MESSAGE_ID.match(word.text)
     if message_id is None:
-        raise wrong(word, "a message such as m906")
+        raise invalid_word(word, "a message such as m906")
     return int(message_id[1])
 
 
@@ -321,32 +321,32 @@ def _delay(line: WordReader) -> DelayMessage:
     word = line.take("a duration such as 80ms")
     by_us = read_duration(word.text)
     if by_us is None or by_us <= 0:
-        raise wrong(word, "a duration such as 80ms")
+        raise invalid_word(word, "a duration such as 80ms")
     return DelayMessage(number, by_us)
 
 
 def _export(line: WordReader) -> Export:
     word = line.take(f"a format ({', '.join(FORMATS)})")
     if word.key not in FORMATS:
-        raise wrong(word, f"a format ({', '.join(FORMATS)})", FORMATS)
+        raise invalid_word(word, f"a format ({', '.join(FORMATS)})", FORMATS)
     file = line.take("a file name").text
     first = _steps(line) if line.skip("from") else 0
     return Export(word.key, file, first, _steps(line) if line.skip("to") else 0)
 
 
-_PARSERS: Final[dict[str, Callable[[WordReader], Asked]]] = {
-    "to": lambda line: To(place_in(line)),
+_PARSERS: Final[dict[str, Callable[[WordReader], DebuggerCommand]]] = {
+    "to": lambda line: GoTo(read_position(line)),
     "step": lambda line: Move(_steps(line)),
     "back": lambda line: Move(-_steps(line)),
     "continue": _continue,
     "break": _break,
-    "find": lambda line: Find(pattern_in(line)),
+    "find": lambda line: Find(read_pattern(line)),
     "why": _why,
     "show": _show,
     "drop": lambda line: Drop(_message_number(line) if line.next else 0),
     "delay": _delay,
-    "branches": lambda line: Futures(),
-    "branch": lambda line: Futures(line.take("").text if line.next else ""),
+    "branches": lambda line: Branches(),
+    "branch": lambda line: Branches(line.take("").text if line.next else ""),
     "undo": lambda line: Undo(),
     "compare": lambda line: Compare(line.take("").text if line.next else ""),
     "save": lambda line: Save(line.rest() or line.take("a file name").text),

@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.causes.claims import EntrySource
 from cluster.core.effects import FromPeer
-from cluster.core.raft.messages import Append
+from cluster.core.raft.messages import AppendEntries
 from cluster.core.raft.ready import SnapshotInstalled
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import RECORD, START, Turn
@@ -100,7 +100,7 @@ def _runs_after(
     if last_index <= kept:
         return runs, None
     message = turn.input.message if isinstance(turn.input, FromPeer) else None
-    if not isinstance(message, Append):
+    if not isinstance(message, AppendEntries):
         return _extended(runs, kept + 1, fields["term"]), EntrySource.PROPOSAL
     # A follower skips the entries that it already has, so the new ones are the end of the message.
     for index, entry in enumerate(message.entries[kept - last_index :], kept + 1):

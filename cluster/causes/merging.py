@@ -22,10 +22,10 @@ from cluster.commands import model, parse
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.errors import UsageError
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.raft.messages import Append, RaftMessage
+from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.raft.ready import MembershipChanged, Tick
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.changes import Fields
+from cluster.telemetry.changes import FieldTracker
 from cluster.telemetry.events import (
     CommandDone,
     Event,
@@ -42,15 +42,15 @@ from cluster.telemetry.turns import (
     FIELDS,
     RECORD,
     START,
+    ExternalEvent,
     GapCause,
-    Happening,
     LostMessage,
     Record,
     SentMessage,
     TraceInterrupted,
     Turn,
-    input_of,
-    kind_of,
+    input_kind,
+    message_kind,
 )
 
 WireMessage = RaftMessage | GossipMessage
@@ -58,7 +58,7 @@ _Report = Event | TurnReport | LossReport | GapCause
 _RECORDED: Final = (FaultBegan, FaultEnded, FreezeChanged, LightChanged, ProcessChanged, GroupChanged, TelemetryLost)
 
 
-class Merger:
+class TraceMerger:
     """Orders reports by time and converts them to trace records.
 
     Call `add_reports` and `add_event` in any order. `settle` then passes the records to the `hear` callback.
@@ -71,7 +71,7 @@ class Merger:
         self._frozen_since_us: Micros = 0
         self._waiting: list[tuple[Micros, int, NodeId, _Report]] = []
         self._reports_queued = self._number = 0
-        self._fields: dict[NodeId, Fields] = {}
+        self._fields: dict[NodeId, FieldTracker] = {}
         self._processes: dict[NodeId, str] = {}
         self._faults: set[int] = set()
         self._violated_checks: set[str] = set()
@@ -84,7 +84,7 @@ class Merger:
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
+    def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
         """Queue a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed.
 
         The supervisor adds its own drops to the next batch of any node, so a drop interrupts the trace of every node.
@@ -96,7 +96,7 @@ class Merger:
                 self._queue_report(report.at_us, node, GapCause.DROPPED)
             self._queue_report(report.at_us, node, report)
 
-    def event(self, event: Event) -> None:
+    def add_event(self, event: Event) -> None:
         """Queue a lab event if it is relevant to the trace."""
         if isinstance(event, _RECORDED):
             self._queue_report(event.at_us, "", event)
@@ -192,15 +192,15 @@ class Merger:
         if isinstance(input, FromPeer | FromGossip):
             delivery = self._pop_in_flight(input.sender, node, input.message)
             if delivery is None:  # sent before tracing began
-                took = kind_of(input.message, beat=beats)
+                took = message_kind(input.message, beat=beats)
             else:
                 took = delivery.kind
                 number = delivery.number
         else:
-            took = taken if isinstance(taken, str) else input_of(input)
+            took = taken if isinstance(taken, str) else input_kind(input)
         trigger = number or self._next_number()
         sent = tuple([self._track_sent(step, now, node, to, message, beats=beats) for to, message in report.sent])
-        fields = self._fields.setdefault(node, Fields())
+        fields = self._fields.setdefault(node, FieldTracker())
         changed = fields.changes(report.fields, report.now - now) if report.fields else ()
         reports = self._configuration_report(node, report) if took == RECORD else report.reports
         self._add_record(Turn(step, now, node, took, trigger, input, changed, sent, report.writes, reports))
@@ -211,7 +211,7 @@ class Merger:
     def _track_sent(
         self, step: int, now: Micros, node: NodeId, to: NodeId, message: WireMessage, *, beats: bool
     ) -> SentMessage:
-        kind = kind_of(message, beat=beats or _is_heartbeat(message))
+        kind = message_kind(message, beat=beats or _is_heartbeat(message))
         sent = SentMessage(self._next_number(), step, now, node, to, kind, message)
         self._in_flight.setdefault(to, {}).setdefault((node, message), deque()).append(sent)
         return sent
@@ -225,7 +225,7 @@ class Merger:
                 if not copies:
                     del inbound[key]
 
-    def under_way(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
+    def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this sender, receiver and content."""
         copies = self._in_flight.get(receiver, {}).get((sender, message))
         return copies[0] if copies else None
@@ -273,7 +273,7 @@ class Merger:
 
     def _add_event(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged, previous_state: str) -> None:
         step, now = self._begin_step(event.at_us)
-        self._add_record(Happening(step, replace(event, at_us=now), previous_state))
+        self._add_record(ExternalEvent(step, replace(event, at_us=now), previous_state))
         if isinstance(event, ProcessChanged) and event.state == "down":
             self._lose_in_flight(event.node, step, now)
 
@@ -295,4 +295,4 @@ def _stops_tracing(event: CommandDone) -> bool:
 
 
 def _is_heartbeat(message: WireMessage) -> bool:
-    return isinstance(message, Append) and not message.entries
+    return isinstance(message, AppendEntries) and not message.entries

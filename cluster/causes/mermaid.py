@@ -12,11 +12,11 @@ from itertools import groupby
 from typing import Final
 
 from cluster.causes.export import Export
-from cluster.causes.sentences import changes_in_words, message_content, reason_of_loss, sentence_of_happening
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_effects, describe_happening, describe_loss, message_content
+from cluster.causes.story import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, Happening, SentMessage, Turn
+from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, ExternalEvent, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_mermaid
 
 CHARACTERS_MAX: Final = 50_000
@@ -26,7 +26,7 @@ _NAMED_UP_TO: Final = 9  # a note names up to this many nodes, and only counts m
 _ROUTINE = (HEARTBEAT, HEARTBEAT_RESPONSE, GOSSIP)
 
 
-def export_mermaid(trace: Story, first: int, last: int) -> Export:
+def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as a sequence diagram."""
     nodes = [escape_identifier(node) for node in _participants(trace, first, last)]
     everyone = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
@@ -43,7 +43,7 @@ def export_mermaid(trace: Story, first: int, last: int) -> Export:
     return Export("\n".join([*lines, ""]))
 
 
-def _participants(trace: Story, first: int, last: int) -> list[NodeId]:
+def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     """Return the nodes at either end of an arrow, including lost messages, or all nodes if there are no arrows."""
     turns = [turn for turn in trace.turns if first <= turn.step <= last]
     drawn = [turn for turn in turns if _describe_changes(turn) or (turn.sender and turn.took not in _ROUTINE)]
@@ -52,7 +52,7 @@ def _participants(trace: Story, first: int, last: int) -> list[NodeId]:
     return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
 
 
-def _lines(trace: Story, everyone: str, first: int, last: int) -> Iterator[tuple[int, str]]:
+def _lines(trace: RunTrace, everyone: str, first: int, last: int) -> Iterator[tuple[int, str]]:
     omitted = 0  # omitted messages that no note has counted yet
     for step, one in _in_order(trace, first, last):
         if isinstance(one, Turn) and one.took in _ROUTINE and not _describe_changes(one):
@@ -76,28 +76,28 @@ def _routine(count: int) -> str:
     return "1 heartbeat or gossip message" if count == 1 else f"{count} heartbeats and gossip messages"
 
 
-def _in_order(trace: Story, first: int, last: int) -> list[tuple[int, Turn | str]]:
+def _in_order(trace: RunTrace, first: int, last: int) -> list[tuple[int, Turn | str]]:
     turns: list[tuple[int, Turn | str]] = [(turn.step, turn) for turn in trace.turns if first <= turn.step <= last]
-    done = [one for one in trace.happenings if first <= one.step <= last]
+    done = [one for one in trace.events if first <= one.step <= last]
     notes = [(step, _describe_events(list(group))) for (step, _), group in groupby(done, key=_event_key)]
     return sorted([*turns, *notes], key=lambda one: one[0])
 
 
-def _event_key(one: Happening) -> tuple[int, str]:
+def _event_key(one: ExternalEvent) -> tuple[int, str]:
     """Return a grouping key that is equal for processes with the same state change in the same step."""
     event = one.event
-    return one.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else sentence_of_happening(one)
+    return one.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_happening(one)
 
 
-def _describe_events(group: list[Happening]) -> str:
+def _describe_events(group: list[ExternalEvent]) -> str:
     nodes = [one.event.node for one in group if isinstance(one.event, ProcessChanged)]
     if len(nodes) <= 1:
-        return sentence_of_happening(group[0])
+        return describe_happening(group[0])
     subject = ", ".join(nodes) if len(nodes) <= _NAMED_UP_TO else f"{len(nodes)} nodes"
     return f"{subject} are {_event_key(group[0])[1]}"
 
 
-def _lines_of_turn(trace: Story, turn: Turn) -> Iterator[str]:
+def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
     """Yield the lines for the received message, the node's state change, and the sent messages that were lost."""
     delivery = trace.message(turn.trigger)
     if delivery is not None:
@@ -109,13 +109,13 @@ def _lines_of_turn(trace: Story, turn: Turn) -> Iterator[str]:
         end = trace.message(sent.number)
         if end is not None and end.lost is not None and sent.kind not in _ROUTINE:
             arrow = f"{escape_identifier(sent.sender)}-x{escape_identifier(sent.receiver)}"
-            yield f"{arrow}: {_wrap_label(f'{_message_label(sent)}, {reason_of_loss(end.lost)}')}"
+            yield f"{arrow}: {_wrap_label(f'{_message_label(sent)}, {describe_loss(end.lost)}')}"
 
 
 def _describe_changes(turn: Turn) -> str:
     """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
     changed = turn.change("role") is not None or turn.change("leader") is not None or turn.cut is not None
-    return changes_in_words(turn) if changed else ""
+    return describe_effects(turn) if changed else ""
 
 
 def _message_label(sent: SentMessage) -> str:

@@ -17,15 +17,22 @@ from cluster.causes.claims import (
     Operation,
     TraceIncomplete,
 )
-from cluster.causes.story import Gap, Story
+from cluster.causes.story import Gap, RunTrace
 from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.kv.ops import Cas, Delete, Get, InSession, Put
-from cluster.core.raft.messages import Append, Appended, Install, RaftMessage, RequestVote, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+)
 from cluster.core.raft.ready import Froze, Persisted, RoleChanged, Tick, VoteDecided
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged
-from cluster.telemetry.turns import DISK, GOSSIP, RECORD, START, TIMER, Happening, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import DISK, GOSSIP, RECORD, START, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
 
 # ---- messages --------------------------------------------------------------------------------------------------------
 
@@ -36,7 +43,7 @@ def entries_carried(sent: SentMessage) -> tuple[int, int] | None:
 
 
 def _entry_range(message: RaftMessage | GossipMessage) -> tuple[int, int] | None:
-    if not isinstance(message, Append) or not message.entries:
+    if not isinstance(message, AppendEntries) or not message.entries:
         return None
     return message.prev_index + 1, message.prev_index + len(message.entries)
 
@@ -53,13 +60,13 @@ def _summarize(
     match message:
         case RequestVote():
             return replace(summary, candidate_log=(message.last_index, message.last_term))
-        case Vote():
+        case RequestVoteResponse():
             return replace(summary, granted=message.granted)
-        case Append():
+        case AppendEntries():
             return replace(summary, entries=_entry_range(message), commit=message.commit)
-        case Appended():
+        case AppendEntriesResponse():
             return replace(summary, accepted=message.accepted, match_index=message.match_index)
-        case Install():
+        case InstallSnapshot():
             return replace(summary, snapshot_index=message.index)
     return summary
 
@@ -74,7 +81,7 @@ def sent_claims(turn: Turn) -> list[claims.MessagesSent]:
     return [claims.MessagesSent(turn.step, tuple(group), after_write=turn.took == DISK) for group in groups.values()]
 
 
-def responsible_fault(trace: Story, lost: LostMessage) -> int:
+def responsible_fault(trace: RunTrace, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
     A link with several faults names the one most likely to drop messages, which need not be the overflowing throttle.
@@ -82,12 +89,12 @@ def responsible_fault(trace: Story, lost: LostMessage) -> int:
     if lost.why != "throttle":
         return lost.fault
     throttles = (
-        one.event.id for one in trace.happenings if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
+        one.event.id for one in trace.events if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
     )
     return lost.fault if lost.fault in throttles else 0
 
 
-def group_losses(trace: Story, losses: Iterable[LostMessage]) -> list[tuple[int, Losses]]:
+def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[int, Losses]]:
     """Group losses by cause. Return each group with the step of its first loss."""
     groups: dict[tuple[str, int], list[LostMessage]] = {}
     for lost in sorted(losses, key=lambda lost: lost.step):
@@ -175,7 +182,7 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
             )
             responses = (one.message for one in turn.sent if one.receiver == turn.sender)
             return MessageInput(
-                summary, rejected=any(isinstance(one, Appended) and not one.accepted for one in responses)
+                summary, rejected=any(isinstance(one, AppendEntriesResponse) and not one.accepted for one in responses)
             )
         case Tick():
             return claims.TimerInput(is_election_timeout(turn))
@@ -191,7 +198,7 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
     return claims.ClientInput(summarize_operation(requests[0].operation) if requests else None, len(requests))
 
 
-def handled(trace: Story, turn: Turn) -> Handled:
+def describe_handled(trace: RunTrace, turn: Turn) -> Handled:
     """Describe a turn that handled an input."""
     delivery = trace.message(turn.trigger)
     input = input_of(turn, None if delivery is None else delivery.sent)
@@ -202,26 +209,26 @@ def handled(trace: Story, turn: Turn) -> Handled:
     )
 
 
-def _earlier_copy(trace: Story, turn: Turn, sent: SentMessage) -> int:
+def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
     """Return the id of an identical message from the same turn that the node had already received, or 0."""
     sender = trace.sender_of(sent.number)
     assert sender is not None, "a traced message has a sender"
     for copy in sender.sent:
         if copy is not sent and copy.receiver == sent.receiver and copy.message == sent.message:
-            received = trace.taken(copy.number)
+            received = trace.handler_of(copy.number)
             if received is not None and trace.position(received) < trace.position(turn):
                 return copy.number
     return 0
 
 
-def claim_of_turn(trace: Story, turn: Turn) -> Claim:
+def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
     """Describe any turn. One that begins or resumes a trace handled no input, so report the gap before it."""
     if turn.took != RECORD:
-        return handled(trace, turn)
-    return incomplete(trace.gap_before(turn), turn.step)
+        return describe_handled(trace, turn)
+    return gap_claim(trace.gap_before(turn), turn.step)
 
 
-def incomplete(gap: Gap, step: int) -> TraceIncomplete:
+def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
     """Report a gap in an answer about `step`."""
     return TraceIncomplete(
         step if gap.until is None else min(step, gap.until), gap.node, gap.cause, gap.after, gap.until
@@ -231,11 +238,11 @@ def incomplete(gap: Gap, step: int) -> TraceIncomplete:
 # ---- nodes, faults and processes -------------------------------------------------------------------------------------
 
 
-def node_status(trace: Story, node: NodeId, step: int) -> claims.NodeStatus | TraceIncomplete:
+def node_status(trace: RunTrace, node: NodeId, step: int) -> claims.NodeStatus | TraceIncomplete:
     """Describe a node's state after `step`, or the gap that hides it."""
     gap = trace.gap_at(node, step)
     if gap is not None:
-        return incomplete(gap, step)
+        return gap_claim(gap, step)
     vote = trace.value(node, "vote", step)
     leader = trace.value(node, "leader", step)
     process = trace.process(node, step)
@@ -254,7 +261,7 @@ def node_status(trace: Story, node: NodeId, step: int) -> claims.NodeStatus | Tr
     )
 
 
-def claim_of_happening(happening: Happening) -> Claim:
+def claim_of_happening(happening: ExternalEvent) -> Claim:
     """Describe a fault, a process change or a violation."""
     event = happening.event
     if isinstance(event, FaultBegan):

@@ -14,13 +14,13 @@ import msgspec
 from cluster.causes.claims import MessageLost
 from cluster.causes.observations import operation_of, requests_of, responsible_fault, summarize
 from cluster.causes.rendering import render
-from cluster.causes.sentences import sentence_of_happening, sentence_of_turn
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_happening, describe_turn
+from cluster.causes.story import RunTrace
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, ProcessChanged
-from cluster.telemetry.turns import DISK, REQUEST, TIMER, Happening, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import DISK, REQUEST, TIMER, ExternalEvent, LostMessage, SentMessage, Turn
 
 Targets = tuple[str, ...]
 MESSAGE: Final = "message"
@@ -36,7 +36,7 @@ OPERATORS: Final[dict[str, Callable[[float, float], bool]]] = {
     ">=": lambda a, b: a >= b,
 }
 # The events, other than messages, that a pattern can match, with their descriptions.
-DEEDS: Final = {
+EVENT_DESCRIPTIONS: Final = {
     "role": "a node becomes leader, candidate, precandidate or follower",
     "term": "a node enters a term",
     "vote": "a node grants a vote",
@@ -98,13 +98,13 @@ class Hit(msgspec.Struct, frozen=True):
     message: int = 0
 
 
-def hits(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
     """Yield the matches after step `after`, oldest first."""
     if pattern.what == MESSAGE:
         yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
     elif pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
-            _hit_of_happening(one) for one in trace.happenings if one.step > after and _matches_happening(one, pattern)
+            _hit_of_happening(one) for one in trace.events if one.step > after and _matches_happening(one, pattern)
         )
     else:
         for turn in trace.since(after):
@@ -112,42 +112,42 @@ def hits(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
                 yield _hit_of_turn(trace, turn, before=pattern.what in _INPUT_OF_EVENT)
 
 
-def matching_turn(trace: Story, pattern: Pattern, hit: Hit) -> Turn | None:
+def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
     """Return the turn behind a hit, or None for a fault or a process change. A step can contain several turns."""
     if hit.message:
-        return trace.taken(hit.message)
+        return trace.handler_of(hit.message)
     if pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
     return next(turn for turn in reversed(trace.at(hit.step)) if _matches_turn(trace, turn, pattern))
 
 
-def _matches_turn(trace: Story, turn: Turn, pattern: Pattern) -> bool:
-    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and is_deed(turn, pattern)
+def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
+    return _is_among_targets(trace, turn.node, pattern.of, turn.step) and matches_event(turn, pattern)
 
 
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def _hits_of_received(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+def _hits_of_received(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
     for turn in trace.since(after):
         delivery = trace.message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_turn(trace, turn, before=True)
 
 
-def _hits_of_lost(trace: Story, pattern: Pattern, after: int) -> Iterator[Hit]:
+def _hits_of_lost(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
     for lost in trace.losses:
         delivery = trace.message(lost.number) if lost.step > after else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_loss(trace, lost, delivery.sent)
 
 
-def _hit_of_loss(trace: Story, lost: LostMessage, sent: SentMessage) -> Hit:
+def _hit_of_loss(trace: RunTrace, lost: LostMessage, sent: SentMessage) -> Hit:
     text = render(MessageLost(lost.step, summarize(sent), lost.why, responsible_fault(trace, lost)))
     return Hit(lost.step, lost.step, text, sent.number)
 
 
-def _matches_message(trace: Story, sent: SentMessage, pattern: Pattern) -> bool:
+def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bool:
     return (
         (not pattern.kinds or sent.kind in pattern.kinds)
         and _is_among_targets(trace, sent.sender, pattern.sender, sent.step)
@@ -164,7 +164,7 @@ def meets_condition(sent: SentMessage, condition: Condition) -> bool:
 # ---- nodes -----------------------------------------------------------------------------------------------------------
 
 
-def _is_among_targets(trace: Story, node: NodeId, targets: Targets, step: int) -> bool:
+def _is_among_targets(trace: RunTrace, node: NodeId, targets: Targets, step: int) -> bool:
     """Check whether `targets` (empty: any) includes a node, by name or by its role at `step`."""
     if not targets or node in targets:
         return True
@@ -172,7 +172,7 @@ def _is_among_targets(trace: Story, node: NodeId, targets: Targets, step: int) -
     return ("leader" in targets and leads) or ("followers" in targets and not leads)
 
 
-def is_deed(turn: Turn, pattern: Pattern) -> bool:
+def matches_event(turn: Turn, pattern: Pattern) -> bool:
     """Check whether a turn contains the pattern's event, regardless of the node."""
     what = pattern.what
     value = pattern.value
@@ -207,16 +207,16 @@ def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
     return any(isinstance(one, kind) and (not key or f"/{one.key}".endswith(f"/{key}")) for one in wanted)
 
 
-def _hit_of_turn(trace: Story, turn: Turn, *, before: bool) -> Hit:
+def _hit_of_turn(trace: RunTrace, turn: Turn, *, before: bool) -> Hit:
     delivery = trace.message(turn.trigger)
     sent = None if delivery is None else delivery.sent
-    return Hit(turn.step, turn.step - before, sentence_of_turn(turn, sent), 0 if sent is None else sent.number)
+    return Hit(turn.step, turn.step - before, describe_turn(turn, sent), 0 if sent is None else sent.number)
 
 
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def _matches_happening(happening: Happening, pattern: Pattern) -> bool:
+def _matches_happening(happening: ExternalEvent, pattern: Pattern) -> bool:
     event = happening.event
     if isinstance(event, ProcessChanged):
         return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and (not pattern.of or event.node in pattern.of)
@@ -225,5 +225,5 @@ def _matches_happening(happening: Happening, pattern: Pattern) -> bool:
     return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))
 
 
-def _hit_of_happening(happening: Happening) -> Hit:
-    return Hit(happening.step, happening.step, sentence_of_happening(happening))
+def _hit_of_happening(happening: ExternalEvent) -> Hit:
+    return Hit(happening.step, happening.step, describe_happening(happening))

@@ -11,8 +11,17 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes.patterns import BECOMES, DEEDS, MESSAGE, OPERATORS, PARTITION, Condition, Pattern, Targets
-from cluster.commands.words import Word, missing, wrong
+from cluster.causes.patterns import (
+    BECOMES,
+    EVENT_DESCRIPTIONS,
+    MESSAGE,
+    OPERATORS,
+    PARTITION,
+    Condition,
+    Pattern,
+    Targets,
+)
+from cluster.commands.words import Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import is_node_id
 from cluster.telemetry.turns import (
@@ -65,7 +74,7 @@ _EVENT_ALIASES: Final = {
 }
 _DISPLAY_NAMES: Final = {"refused": "rejected", "cut": "truncate"}
 # The event names that completion and error messages offer.
-EVENT_NAMES: Final = (*(_DISPLAY_NAMES.get(name, name) for name in DEEDS), *_SHORTHANDS)
+EVENT_NAMES: Final = (*(_DISPLAY_NAMES.get(name, name) for name in EVENT_DESCRIPTIONS), *_SHORTHANDS)
 
 
 class WordReader:
@@ -87,7 +96,7 @@ class WordReader:
 
     def take(self, expected: str) -> Word:
         if not self._words:
-            raise missing(self.text, expected)
+            raise incomplete_command(self.text, expected)
         return self._words.pop(0)
 
     def skip(self, *keys: str) -> bool:
@@ -110,7 +119,7 @@ class WordReader:
             raise UsageError(f"column {self._words[0].column}: unexpected argument {self._words[0].text!r}")
 
 
-def pattern_in(line: WordReader) -> Pattern:
+def read_pattern(line: WordReader) -> Pattern:
     """Parse a pattern. The forms are:
 
     - `KIND [from NODES] [to NODES] [lost] [with FIELD > 1 and …]`
@@ -122,15 +131,15 @@ def pattern_in(line: WordReader) -> Pattern:
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
     begins = first.column - 1
     event = _EVENT_ALIASES.get(first.key, first.key)
-    if event in DEEDS or event in _SHORTHANDS:
+    if event in EVENT_DESCRIPTIONS or event in _SHORTHANDS:
         what, value = _SHORTHANDS.get(event) or (event, _parse_event_value(line, event))
-        of = targets_in(line) if line.skip("of") else ()
+        of = read_targets(line) if line.skip("of") else ()
         return Pattern(text=_pattern_text(line, begins), what=what, value=value, of=of)
     if first.key not in (MESSAGE, *_KINDS):
-        raise wrong(first, "a message type or an event", (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES))
-    sender = targets_in(line) if line.skip("from") else ()
-    receiver = targets_in(line) if line.skip("to") else ()
-    sender = sender or (targets_in(line) if line.skip("from") else ())
+        raise invalid_word(first, "a message type or an event", (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES))
+    sender = read_targets(line) if line.skip("from") else ()
+    receiver = read_targets(line) if line.skip("to") else ()
+    sender = sender or (read_targets(line) if line.skip("from") else ())
     lost = line.skip("lost", "dropped")
     conditions = tuple(_conditions(line)) if line.skip("with") else ()
     return Pattern(
@@ -146,9 +155,9 @@ def pattern_in(line: WordReader) -> Pattern:
 
 def _pattern_of_node(line: WordReader, node: Word) -> Pattern:
     """Parse a pattern that starts with a node: `n4`, `n4 candidate`."""
-    if line.next not in (*DEEDS, *_EVENT_ALIASES, *_SHORTHANDS):
+    if line.next not in (*EVENT_DESCRIPTIONS, *_EVENT_ALIASES, *_SHORTHANDS):
         return Pattern(text=node.text, what=BECOMES, of=(node.key,))
-    return replace(pattern_in(line), text=_pattern_text(line, node.column - 1), of=(node.key,))
+    return replace(read_pattern(line), text=_pattern_text(line, node.column - 1), of=(node.key,))
 
 
 def _pattern_text(line: WordReader, begins: int) -> str:
@@ -165,19 +174,19 @@ def _parse_event_value(line: WordReader, event: str) -> str:
     names = _EVENT_VALUES[event]
     word = line.take("a value")
     if names and word.key not in names:
-        raise wrong(word, f"a role ({', '.join(names)})", names)
+        raise invalid_word(word, f"a role ({', '.join(names)})", names)
     if not names and not NUMBER.match(word.text.lstrip("#")):
-        raise wrong(word, "a number")
+        raise invalid_word(word, "a number")
     return word.key.lstrip("#")
 
 
-def targets_in(line: WordReader) -> Targets:
+def read_targets(line: WordReader) -> Targets:
     """Parse a list of nodes or roles: `n1,n3`, `leader`, `followers`."""
     word = line.take("a node, leader or followers")
     atoms = tuple(word.key.split(","))
     for atom in atoms:
         if atom not in ROLES and not is_node_id(atom):
-            raise wrong(Word(atom, word.column), "a node, leader or followers", ROLES)
+            raise invalid_word(Word(atom, word.column), "a node, leader or followers", ROLES)
     return atoms
 
 
@@ -191,9 +200,9 @@ def _conditions(line: WordReader) -> list[Condition]:
             pieces += [piece for piece in _OPERATOR.split(line.take("a comparison such as '> 1'").text) if piece]
         field, operator, value, *more = pieces
         if field not in MESSAGE_FIELDS:
-            raise wrong(Word(field, at.column), "a message field", MESSAGE_FIELDS)
+            raise invalid_word(Word(field, at.column), "a message field", MESSAGE_FIELDS)
         if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
-            raise wrong(Word(" ".join(pieces), at.column), "a comparison such as 'term > 1'")
+            raise invalid_word(Word(" ".join(pieces), at.column), "a comparison such as 'term > 1'")
         found.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
         if not line.skip("and"):
             return found

@@ -10,41 +10,41 @@ from collections.abc import Sequence
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.commitment import why_committed
-from cluster.causes.observations import claim_of_happening, claim_of_turn, incomplete, node_status, sent_claims
-from cluster.causes.patterns import BECOMES, Hit, Pattern, hits, matching_turn
-from cluster.causes.reasons import shortened
-from cluster.causes.refusals import why_refused
-from cluster.causes.silence import gaps_of, nodes_not_heard
-from cluster.causes.story import Story
+from cluster.causes.observations import claim_of_happening, claim_of_turn, gap_claim, node_status, sent_claims
+from cluster.causes.patterns import BECOMES, Hit, Pattern, find_hits, matching_turn
+from cluster.causes.reasons import shorten_chain
+from cluster.causes.refusals import why_vote_rejected
+from cluster.causes.silence import gap_claims, silent_peers
+from cluster.causes.story import RunTrace
 from cluster.causes.why import message_outcome, why_message, why_step, why_turn
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import Happening, Turn
+from cluster.telemetry.turns import ExternalEvent, Turn
 
 
-def why_newest(trace: Story, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+def why_newest(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
     if pattern.what == "commit" and pattern.value:
         # Default to the leader, which decides what is committed.
-        asked = nodes_meant(trace, pattern.of or ("leader",), nodes, step)
+        asked = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
         answer = [claim for node in asked for claim in why_committed(trace, node, int(pattern.value), step)]
         if answer or pattern.of:
             return list(dict.fromkeys(answer))
-    concerned = nodes_meant(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
+    concerned = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
     if pattern.what == "refused":
-        answer = why_refused(trace, tuple(concerned), step) if concerned else []
+        answer = why_vote_rejected(trace, tuple(concerned), step) if concerned else []
     else:
         answer = _why_newest_hit(trace, pattern, step)
     if not answer:
         return []
-    gaps = gaps_of(trace, concerned, answer[0].step, step)  # a gap may hide a newer match
+    gaps = gap_claims(trace, concerned, answer[0].step, step)  # a gap may hide a newer match
     return list(dict.fromkeys([*answer, *gaps]))
 
 
-def _why_newest_hit(trace: Story, pattern: Pattern, step: int) -> list[Claim]:
+def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]:
     newest: Hit | None = None
-    for hit in hits(trace, pattern, 0):
+    for hit in find_hits(trace, pattern, 0):
         if hit.step > step:
             break
         newest = hit
@@ -54,20 +54,20 @@ def _why_newest_hit(trace: Story, pattern: Pattern, step: int) -> list[Claim]:
         return why_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
-        return [claim_of_happening(happening) for happening in trace.done_at(newest.step)]
+        return [claim_of_happening(happening) for happening in trace.events_at(newest.step)]
     if pattern.what == BECOMES:  # also explain why the node has not changed since
         return [*why_turn(trace, turn), *_not_heard_by_leader(trace, turn.node, step)]
     return why_turn(trace, turn)
 
 
-def why_hit(trace: Story, hit: Hit) -> list[Claim]:
+def why_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
     """Explain a search result."""
     return why_message(trace, hit.message) if hit.message else why_step(trace, hit.step)
 
 
-def happened_at(trace: Story, step: int) -> list[Claim]:
+def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [claim_of_happening(one) for one in trace.done_at(step)]
+    events = [claim_of_happening(one) for one in trace.events_at(step)]
     for turn in trace.at(step):
         events += [claim_of_turn(trace, turn), *sent_claims(turn)]
     return [
@@ -76,32 +76,32 @@ def happened_at(trace: Story, step: int) -> list[Claim]:
     ]
 
 
-def written(trace: Story, step: int) -> list[Claim]:
+def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
     """List the disk writes submitted at `step` with their outcomes, to expose a node that acknowledges too early."""
     return [_write_outcome(trace, turn) for turn in trace.at(step) if turn.writes]
 
 
-def _write_outcome(trace: Story, turn: Turn) -> Claim:
+def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
     token = turn.writes[-1]
-    stops = (one for one in trace.happenings if one.step >= turn.step and isinstance(one.event, ProcessChanged))
+    stops = (one for one in trace.events if one.step >= turn.step and isinstance(one.event, ProcessChanged))
     crashed = next((one.step for one in stops if _is_crash_after(trace, one, turn)), None)
     later = trace.turns_of(turn.node, trace.steps if crashed is None else crashed)[trace.position(turn) + 1 :]
     # Writes complete in order, and one completion covers all earlier tokens of the same process.
     synced = next((one.step for one in later if isinstance(one.input, Persisted) and one.input.token >= token), None)
     gap = trace.gap(turn.node, turn.step, synced or crashed or trace.steps)
     if gap is not None:
-        return incomplete(gap, trace.steps)
+        return gap_claim(gap, trace.steps)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)
 
 
-def _is_crash_after(trace: Story, happening: Happening, turn: Turn) -> bool:
+def _is_crash_after(trace: RunTrace, happening: ExternalEvent, turn: Turn) -> bool:
     event = happening.event
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
     return happening.step > turn.step or trace.process(turn.node, turn.step) == "down"
 
 
-def how_it_stands(trace: Story, nodes: Sequence[NodeId], step: int) -> list[Claim]:
+def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
     """Describe the state of these nodes, and the peers that the leaders among them have not heard from."""
     answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
     for node in nodes:
@@ -110,22 +110,22 @@ def how_it_stands(trace: Story, nodes: Sequence[NodeId], step: int) -> list[Clai
         process = _last_process_change(trace, node, step)
         if process is not None and trace.process(node, step) != "up":
             answer.append(claim_of_happening(process))
-    return shortened(answer)
+    return shorten_chain(answer)
 
 
-def _not_heard_by_leader(trace: Story, node: NodeId, step: int) -> list[Claim]:
+def _not_heard_by_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
     turns = trace.turns_of(node, step)
     if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
         return []
-    return list(nodes_not_heard(trace, turns[-1], trace.last_change(node, "role", step)))
+    return list(silent_peers(trace, turns[-1], trace.last_change(node, "role", step)))
 
 
-def _last_process_change(trace: Story, node: NodeId, step: int) -> Happening | None:
-    earlier = (one for one in reversed(trace.happenings) if one.step <= step)
+def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
+    earlier = (one for one in reversed(trace.events) if one.step <= step)
     return next((one for one in earlier if isinstance(one.event, ProcessChanged) and one.event.node == node), None)
 
 
-def nodes_meant(trace: Story, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
+def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
     """Resolve targets to nodes at `step`. `leader` is the leader with the highest term."""
     leading = [
         (trace.number(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"

@@ -15,7 +15,7 @@ from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
 import msgspec
 
 from cluster.causes import lines
-from cluster.causes.broken_laws import Cited, laws_judged, why_judged
+from cluster.causes.broken_laws import CitedObservation, explain_violation, list_violations
 from cluster.causes.chrome import export_chrome
 from cluster.causes.claims import Claim, InvariantViolated, Witnessed
 from cluster.causes.export import Export
@@ -24,14 +24,14 @@ from cluster.causes.mermaid import export_mermaid
 from cluster.causes.observations import node_status
 from cluster.causes.patterns import Hit, Pattern
 from cluster.causes.phrases import ROLES
-from cluster.causes.questions import happened_at, how_it_stands, nodes_meant, why_hit, why_newest
-from cluster.causes.reasons import Reason, reasons_of
-from cluster.causes.recorded_log import recorded_log
+from cluster.causes.questions import claims_at_step, describe_nodes, resolve_targets, why_hit, why_newest
+from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.recorded_log import describe_recorded_log
 from cluster.causes.rendering import render, violation_text
-from cluster.causes.sentences import seconds
+from cluster.causes.sentences import format_seconds
 from cluster.causes.shiviz import export_shiviz
-from cluster.causes.silence import gaps_of
-from cluster.causes.story import Message, Story
+from cluster.causes.silence import gap_claims
+from cluster.causes.story import RunTrace, TracedMessage
 from cluster.causes.why import message_outcome, why_message, why_step
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
@@ -40,8 +40,8 @@ from cluster.telemetry.turns import DISK, FIELDS, ORDER, REQUEST, TIMER
 FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
 _NUMBERED: Final = {TIMER: "a timer on", DISK: "a disk write on", REQUEST: "a client request to", ORDER: "a command to"}
-Draw = Callable[[Story, int, int], Export]  # (trace, first step, last step)
-Write = Callable[[str, bytes], None]
+Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
+WriteFile = Callable[[str, bytes], None]
 
 
 class NotReached(UsageError):
@@ -63,7 +63,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     summary_line: int = 0  # the lines of `text` before this one repeat what the diagram shows
 
 
-class Broken(Protocol):
+class ViolationEvidence(Protocol):
     """An invariant violation and its evidence. `light` is the name of the check."""
 
     @property
@@ -73,10 +73,10 @@ class Broken(Protocol):
     @property
     def witness(self) -> Sequence[str]: ...
     @property
-    def observations(self) -> Sequence[Cited]: ...
+    def observations(self) -> Sequence[CitedObservation]: ...
 
 
-class Run(Protocol):
+class DebuggableRun(Protocol):
     """A simulated or recorded run, as the debugger sees it.
 
     Attributes:
@@ -92,23 +92,23 @@ class Run(Protocol):
     @property
     def name(self) -> str: ...
     @property
-    def story(self) -> Story: ...
+    def trace(self) -> RunTrace: ...
     @property
     def parent(self) -> str: ...
     @property
-    def began(self) -> int: ...
+    def fork_step(self) -> int: ...
     @property
-    def deed(self) -> str: ...
+    def branch_command(self) -> str: ...
     @property
     def nodes(self) -> tuple[NodeId, ...]: ...
     @property
-    def played(self) -> int: ...
+    def steps_available(self) -> int: ...
     @property
     def over(self) -> bool: ...
     @property
-    def violation(self) -> Broken | None: ...
+    def violation(self) -> ViolationEvidence | None: ...
     @property
-    def broken_at(self) -> int: ...
+    def violation_step(self) -> int: ...
     @property
     def mistakes(self) -> Sequence[str]: ...
 
@@ -120,7 +120,7 @@ class Run(Protocol):
         """Return the last step at or before a time, or None if the run ends earlier."""
         ...
 
-    def play_to(self, step: int) -> bool:
+    def advance_to(self, step: int) -> bool:
         """Advance to `step` if possible. Return whether the run has that step."""
         ...
 
@@ -128,11 +128,11 @@ class Run(Protocol):
         """Advance to the end of the run, if it is simulated."""
         ...
 
-    def letter(self, number: int) -> Message | None:
+    def find_message(self, number: int) -> TracedMessage | None:
         """Return a message with its delivery or loss, or None if `number` is not a message id."""
         ...
 
-    def gets(self, node: NodeId, index: int) -> int | None:
+    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
         """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
         ...
 
@@ -141,22 +141,26 @@ class Run(Protocol):
         ...
 
 
-R = TypeVar("R", bound=Run)
+R = TypeVar("R", bound=DebuggableRun)
 
 
-class Reader(Generic[R]):
+class ReadOnlyDebugger(Generic[R]):
     """Executes debugger commands at a current step of `run`. `write(name, data)` must write a file atomically."""
 
-    def __init__(self, run: R, write: Write) -> None:
+    def __init__(self, run: R, write: WriteFile) -> None:
         self.run = run
         self._write = write
         # The UI layer adds `svg`, which needs its colours.
-        self.formats: dict[str, Draw] = {"shiviz": export_shiviz, "chrome": export_chrome, "mermaid": export_mermaid}
+        self.formats: dict[str, Exporter] = {
+            "shiviz": export_shiviz,
+            "chrome": export_chrome,
+            "mermaid": export_mermaid,
+        }
         self._step = 0
         self._current_hit: Hit | None = None  # the match that the user went to, which a bare `why` explains
 
     @property
-    def futures(self) -> Mapping[str, R]:
+    def branches(self) -> Mapping[str, R]:
         """All branches, by name."""
         return {self.run.name: self.run}
 
@@ -172,23 +176,23 @@ class Reader(Generic[R]):
 
     def answer(self, text: str) -> Answer:
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
-        asked = lines.read(text)
-        pattern = asked.place.pattern if isinstance(asked, lines.To) else getattr(asked, "pattern", None)
+        asked = lines.parse_command(text)
+        pattern = asked.place.pattern if isinstance(asked, lines.GoTo) else getattr(asked, "pattern", None)
         if pattern is not None:
             self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
-        handler = self.answers.get(type(asked))
+        handler = self.handlers.get(type(asked))
         if handler is None:
-            raise UsageError(self.refusal(asked))
+            raise UsageError(self.unsupported_reason(asked))
         return handler(self, asked)
 
-    def judge(self) -> None:
+    def run_final_checks(self) -> None:
         """Run the final checks after the last command. Does nothing here: only a live cluster needs them."""
 
-    def refusal(self, asked: lines.Asked) -> str:
+    def unsupported_reason(self, asked: lines.DebuggerCommand) -> str:
         """Explain why this run does not support a command."""
         if isinstance(asked, lines.Break):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
-        if isinstance(asked, lines.Compare | lines.Futures | lines.Blame):
+        if isinstance(asked, lines.Compare | lines.Branches | lines.Blame):
             return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
         return "a recording is read-only: to change a run, debug a seed or a repro file"
 
@@ -209,15 +213,15 @@ class Reader(Generic[R]):
     def _go_to_step(self, step: int, said: str = "") -> Answer:
         """Move to a step, and print `said` or, by default, the events of that step."""
         self.step = step
-        here = f"step {step}, {seconds(self.run.at_us(step))}"
+        here = f"step {step}, {format_seconds(self.run.at_us(step))}"
         if said:
             return self._answer_with(f"{here}: {said}")
-        reasons = reasons_of(happened_at(self.run.story, step))
+        reasons = render_reasons(claims_at_step(self.run.trace, step))
         return self._answer_with(
             here, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
         )
 
-    def _to(self, asked: lines.To) -> Answer:
+    def _to(self, asked: lines.GoTo) -> Answer:
         place = asked.place
         run = self.run
         if place.pattern is not None:
@@ -227,7 +231,7 @@ class Reader(Generic[R]):
                 return self._go_to_step(0)
             case "end":
                 run.finish()
-                return self._go_to_step(run.played, f"end of the run{self._verdict()}")
+                return self._go_to_step(run.steps_available, f"end of the run{self._verdict()}")
             case "violation":
                 return self.to_violation()
             case "message":
@@ -235,13 +239,13 @@ class Reader(Generic[R]):
             case "time":
                 step = run.step_at(place.number)
                 if step is None:
-                    raise NotReached(f"the run ends at {seconds(run.at_us(run.played))}")
+                    raise NotReached(f"the run ends at {format_seconds(run.at_us(run.steps_available))}")
                 return self._go_to_step(step)
         return self._to_step(place.number)
 
     def _to_step(self, step: int) -> Answer:
-        if not self.run.play_to(step):
-            raise NotReached(f"the run ends at step {self.run.played:,}{self._verdict()}")
+        if not self.run.advance_to(step):
+            raise NotReached(f"the run ends at step {self.run.steps_available:,}{self._verdict()}")
         return self._go_to_step(step)
 
     def _to_next(self, pattern: Pattern) -> Answer:
@@ -261,32 +265,36 @@ class Reader(Generic[R]):
         """Go to the next violation in the trace, or to the last one if none follows. Raise `NotReached`."""
         self.run.finish()
         if self.run.violation is None:
-            raise NotReached(f"no invariant is violated in {self.run.played:,} steps")
-        if violations := laws_judged(self.run.story):
+            raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
+        if violations := list_violations(self.run.trace):
             step, violation = next((one for one in violations if one[0] > self.step), violations[-1])
             return self._go_to_step(step, violation_text(violation.light, violation.evidence))
         return self._go_to_step(
-            self.run.broken_at, violation_text(self.run.violation.light, self.run.violation.evidence)
+            self.run.violation_step, violation_text(self.run.violation.light, self.run.violation.evidence)
         )
 
     def _to_message(self, number: int) -> Answer:
-        message = self.run.letter(number)
+        message = self.run.find_message(number)
         if message is None:
             raise NotReached(self._no_message_text(number))
         end = message.taken or message.lost
         if end is None:
             raise NotReached(f"m{number} is still in flight when the run ends")
-        return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.story, number)), number))
+        return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.trace, number)), number))
 
     def _move(self, asked: lines.Move) -> Answer:
         if self.step + asked.steps < 0:
             raise NotReached(f"cannot go back {-asked.steps} from step {self.step}: the run starts at step 0")
         return self._to_step(self.step + asked.steps)
 
-    def _continue(self, asked: lines.Go) -> Answer:
+    def _continue(self, asked: lines.Continue) -> Answer:
         """Move forward by a duration, or to the end of the run."""
-        place = lines.Place("time", self.run.at_us(self.step) + asked.for_us) if asked.for_us else lines.Place("end")
-        return self._to(lines.To(place))
+        place = (
+            lines.RunPosition("time", self.run.at_us(self.step) + asked.for_us)
+            if asked.for_us
+            else lines.RunPosition("end")
+        )
+        return self._to(lines.GoTo(place))
 
     def _verdict(self) -> str:
         found = self.run.violation
@@ -294,7 +302,7 @@ class Reader(Generic[R]):
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
-        return f"no match for '{pattern.text}'{since} (the run ends at step {self.run.played:,})"
+        return f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
 
     # ---- questions ----------------------------------------------------------------------------------------------
 
@@ -303,12 +311,14 @@ class Reader(Generic[R]):
         found = list(self.run.hits(asked.pattern, self.step))
         if not found:
             return self._answer_with(self._not_found_text(asked.pattern))
-        matches = [f"step {hit.step}, {seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]]
+        matches = [
+            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]
+        ]
         more = [f"and {len(found) - FOUND_MAX:,} more"] if len(found) > FOUND_MAX else []
         return self._answer_with(*matches, *more, hits=found[:FOUND_MAX])
 
     def _why(self, asked: lines.Why) -> Answer:
-        reasons = reasons_of(self.explain(asked))
+        reasons = render_reasons(self.explain(asked))
         if not reasons:
             raise NotReached(self._no_reason_text(asked))
         width = len(str(max(reason.step for reason in reasons)))
@@ -316,45 +326,45 @@ class Reader(Generic[R]):
 
     def explain(self, asked: lines.Why) -> list[Claim]:
         """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
-        trace = self.run.story
+        trace = self.run.trace
         if asked.violation:
             return self._why_violated()
         if asked.message:
-            self.run.letter(asked.message)
+            self.run.find_message(asked.message)
             return why_message(trace, asked.message)
         if asked.step is not None:
-            if not self.run.play_to(asked.step):
-                raise NotReached(f"the run ends at step {self.run.played:,}")
+            if not self.run.advance_to(asked.step):
+                raise NotReached(f"the run ends at step {self.run.steps_available:,}")
             return why_step(trace, asked.step)
         if asked.pattern is not None:
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
-            return why_newest(trace, asked.pattern, self.run.nodes, self.step or self.run.played)
+            return why_newest(trace, asked.pattern, self.run.nodes, self.step or self.run.steps_available)
         if self._current_hit is not None and self._current_hit.stand < self._current_hit.step:
             return why_hit(trace, self._current_hit)
         return why_step(trace, self.step)
 
     def _why_violated(self) -> list[Claim]:
         """Explain the violation at the current step, or else the one that `to violation` goes to."""
-        trace = self.run.story
-        if self.step not in dict(laws_judged(trace)):
+        trace = self.run.trace
+        if self.step not in dict(list_violations(trace)):
             self.to_violation()
         found = self.run.violation
-        violation = dict(laws_judged(trace)).get(self.step)
+        violation = dict(list_violations(trace)).get(self.step)
         assert found is not None, "the current step is that of a violation"
         if violation is not None and not found.witness:
-            return why_judged(trace, violation, self.step, self.run.nodes, self.run.mistakes)
+            return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes)
         witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in found.observations]
         witnesses = witnesses or [Witnessed(self.step, "", line) for line in found.witness]
         named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
         causes = (
             why_step(trace, self.step)
             if trace.at(self.step)
-            else how_it_stands(trace, named or self.run.nodes, self.step)
+            else describe_nodes(trace, named or self.run.nodes, self.step)
         )
         return [InvariantViolated(self.step, found.light, found.evidence), *witnesses, *causes]
 
-    def _step_of(self, cited: Cited) -> int:
+    def _step_of(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)
         return self.step if step is None else step
 
@@ -362,8 +372,8 @@ class Reader(Generic[R]):
         if asked.message:
             return self._no_message_text(asked.message)
         if asked.pattern is not None:
-            step = self.step or self.run.played
-            gaps = gaps_of(self.run.story, self.run.nodes, 0, step)
+            step = self.step or self.run.steps_available
+            gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)
             if gaps:
                 no_match = f"the trace has no '{asked.pattern.text}' up to step {step}"
                 return f"{no_match}, but it is incomplete; {render(gaps[0])}"
@@ -372,17 +382,17 @@ class Reader(Generic[R]):
 
     def _no_message_text(self, number: int) -> str:
         """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
-        turn = self.run.story.taken(number)
+        turn = self.run.trace.handler_of(number)
         if turn is None or turn.took not in _NUMBERED:
-            return f"there is no message m{number} in {self.run.played:,} steps"
+            return f"there is no message m{number} in {self.run.steps_available:,} steps"
         return f"m{number} is {_NUMBERED[turn.took]} {turn.node}, not a message"
 
     def _later_hint(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""
         matches: list[tuple[int, str]] = []
         if pattern.what == "commit" and pattern.value:
-            for node in nodes_meant(self.run.story, pattern.of or ("leader",), self.run.nodes, self.step)[:1]:
-                step = self.run.gets(node, int(pattern.value))
+            for node in resolve_targets(self.run.trace, pattern.of or ("leader",), self.run.nodes, self.step)[:1]:
+                step = self.run.first_step_with_index(node, int(pattern.value))
                 matches = [] if step is None else [(step, f"{node} appends entry {pattern.value}")]
         if not matches:
             matches = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
@@ -391,8 +401,8 @@ class Reader(Generic[R]):
     def _show(self, asked: lines.Show) -> Answer:
         self._check_nodes(asked.nodes)
         members = self.run.nodes
-        trace = self.run.story
-        nodes = nodes_meant(trace, asked.nodes, members, self.step) if asked.nodes else members
+        trace = self.run.trace
+        nodes = resolve_targets(trace, asked.nodes, members, self.step) if asked.nodes else members
         if asked.part in FIELDS:
             return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
         if asked.part:
@@ -402,7 +412,7 @@ class Reader(Generic[R]):
         )
 
     def _field_text(self, node: NodeId, field: str) -> str:
-        trace = self.run.story
+        trace = self.run.trace
         value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
         return f"{node}  {field} {value}"
 
@@ -410,12 +420,16 @@ class Reader(Generic[R]):
         """List one part of each node's state at the current step. A trace can provide only the log."""
         if part != "log":
             raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
-        return [line for node in nodes for line in (f"{node} {part}", *recorded_log(self.run.story, node, self.step))]
+        return [
+            line
+            for node in nodes
+            for line in (f"{node} {part}", *describe_recorded_log(self.run.trace, node, self.step))
+        ]
 
     def _export(self, asked: lines.Export) -> Answer:
         self.run.finish()
-        trace = self.run.story
-        steps = self.run.played
+        trace = self.run.trace
+        steps = self.run.steps_available
         first = asked.first
         last = min(asked.last or steps, steps)
         if first > last:
@@ -429,10 +443,10 @@ class Reader(Generic[R]):
         notes = [f"  {note}" for note in notes_for(asked.format, export)]
         return self._answer_with(f"{asked.file}: exported steps {first} to {last}", *notes)
 
-    answers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
-        lines.To: _to,
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
+        lines.GoTo: _to,
         lines.Move: _move,
-        lines.Go: _continue,
+        lines.Continue: _continue,
         lines.Find: _find,
         lines.Why: _why,
         lines.Show: _show,

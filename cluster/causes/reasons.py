@@ -22,12 +22,12 @@ class Reason(msgspec.Struct, frozen=True):
     claim: Claim | None = None
 
 
-def reasons_of(claims: Iterable[Claim]) -> tuple[Reason, ...]:
+def render_reasons(claims: Iterable[Claim]) -> tuple[Reason, ...]:
     """Render claims."""
     return tuple([Reason(claim.step, render(claim), message_of(claim), claim) for claim in claims])
 
 
-def shortened(claims: Iterable[Claim]) -> list[Claim]:
+def shorten_chain(claims: Iterable[Claim]) -> list[Claim]:
     """Remove repeated claims, then fold the middle of a chain longer than `REASONS_MAX`. Trace gaps stay visible."""
     chain = list(dict.fromkeys(claims))
     if len(chain) <= REASONS_MAX:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.observations import incomplete
+from cluster.causes.observations import gap_claim
 from cluster.causes.rendering import render
-from cluster.causes.sentences import entry_in_words
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_entry
+from cluster.causes.story import RunTrace
 from cluster.core.effects import FromPeer
-from cluster.core.raft.messages import Append, Entry
+from cluster.core.raft.messages import AppendEntries, Entry
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import Turn
 
@@ -21,11 +21,11 @@ SHOWN_MAX: Final = 20  # newest entries
 UNKNOWN: Final = "content unknown: written before tracing began, or not yet replicated"
 
 
-def recorded_log(trace: Story, node: NodeId, step: int) -> list[str]:
+def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]:
     """List a node's newest entries after `step`, each marked as committed, on disk or in memory."""
     gap = trace.gap_at(node, step)
     if gap is not None:
-        return [render(incomplete(gap, step))]
+        return [render(gap_claim(gap, step))]
     first, last, commit, durable = (
         int(trace.value(node, field, step) or 0) for field in ("first_index", "last_index", "commit", "durable_index")
     )
@@ -37,11 +37,13 @@ def recorded_log(trace: Story, node: NodeId, step: int) -> list[str]:
     for index in range(max(first, last - SHOWN_MAX + 1), last + 1):
         term = log.term_at(index) or 0
         entry = entries.get((index, term))
-        lines.append(entry_line(index, term, commit, durable, UNKNOWN if entry is None else entry_in_words(entry)))
+        lines.append(
+            format_entry_line(index, term, commit, durable, UNKNOWN if entry is None else describe_entry(entry))
+        )
     return lines or [f"no entries after index {last}"]
 
 
-def entry_line(index: int, term: int, commit: int, durable: int, said: str) -> str:
+def format_entry_line(index: int, term: int, commit: int, durable: int, said: str) -> str:
     """Format one log entry with its description `said`. Term 0 means unknown."""
     if index <= commit:
         state = "committed"
@@ -55,7 +57,9 @@ def entry_line(index: int, term: int, commit: int, durable: int, said: str) -> s
 def _carried(turn: Turn) -> dict[int, Entry]:
     """Return the entries in the messages that a turn received or sent, by index. Received ones take precedence."""
     taken = [turn.input.message] if isinstance(turn.input, FromPeer) else []
-    appends = [message for message in (*taken, *(sent.message for sent in turn.sent)) if isinstance(message, Append)]
+    appends = [
+        message for message in (*taken, *(sent.message for sent in turn.sent)) if isinstance(message, AppendEntries)
+    ]
     return {
         append.prev_index + place: entry
         for append in reversed(appends)

@@ -13,11 +13,11 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.broken_laws import Cited
+from cluster.causes.broken_laws import CitedObservation
 from cluster.causes.entries import first_step_with_entry
-from cluster.causes.merging import Merger, WireMessage
-from cluster.causes.patterns import Hit, Pattern, hits
-from cluster.causes.story import Message, Story
+from cluster.causes.merging import TraceMerger, WireMessage
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.story import RunTrace, TracedMessage
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Event, LabOpened, LightChanged, NodeEnlisted
 from cluster.telemetry.turns import SentMessage
@@ -25,14 +25,14 @@ from cluster.telemetry.turns import SentMessage
 STEPS_MAX: Final = 100_000  # a few minutes, or 60 MB
 
 
-class BrokenLaw(msgspec.Struct, frozen=True):
+class RecordedViolation(msgspec.Struct, frozen=True):
     """The first violation that one of the lab's checkers reported. `light` is the name of the check."""
 
     light: str
     evidence: str
     at_us: Micros
     witness: tuple[str, ...] = ()
-    observations: tuple[Cited, ...] = ()
+    observations: tuple[CitedObservation, ...] = ()
 
 
 class RecordedRun:
@@ -40,60 +40,64 @@ class RecordedRun:
 
     name = "a"
     parent = ""
-    deed = ""
-    began = 0
+    branch_command = ""
+    fork_step = 0
 
     def __init__(self, opened: LabOpened, *, over: bool, steps_max: int = STEPS_MAX) -> None:
-        self.story = Story()
+        self.trace = RunTrace()
         self._steps_max = steps_max
         self._missed = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
         self.mistakes = opened.mistakes
         self.over = over
         self._begins = 0  # the trace has been discarded up to this step
-        self._merger = Merger(lambda record: self.story.add(record), opened.at_us)
-        self.violation: BrokenLaw | None = None
+        self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
+        self.violation: RecordedViolation | None = None
 
     @property
-    def gaps(self) -> str:
+    def gap_warning(self) -> str:
         """A one-line warning if trace records were dropped, or ""."""
         return (
             f"{self._missed:,} trace records were dropped under load: some causes are missing" if self._missed else ""
         )
 
-    def reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
+    def add_reports(self, node: NodeId, body: bytes, missed: int = 0) -> None:
         """Add a batch of reports that follows `missed` dropped ones. Raise `ProtocolError` if it is malformed."""
         self._missed += missed
-        self._merger.reports(node, body, missed)
+        self._merger.add_reports(node, body, missed)
 
-    def event(self, event: Event) -> None:
+    def add_event(self, event: Event) -> None:
         if isinstance(event, NodeEnlisted):
             self.nodes = tuple(sorted_by_number({*self.nodes, event.node}))
         elif isinstance(event, LightChanged) and event.state == "violated" and self.violation is None:
-            self.violation = BrokenLaw(event.light, event.evidence, event.at_us)
-        self._merger.event(event)
+            self.violation = RecordedViolation(event.light, event.evidence, event.at_us)
+        self._merger.add_event(event)
 
     def settle(self, until_us: Micros) -> None:
         self._merger.settle(until_us)
-        if not self.over and self.played - self._begins > self._steps_max:
-            self._begins = self.played - self._steps_max // 2
-            self.story = self.story.behind(self._begins, self.nodes)
+        if not self.over and self.steps_available - self._begins > self._steps_max:
+            self._begins = self.steps_available - self._steps_max // 2
+            self.trace = self.trace.trimmed_to(self._begins, self.nodes)
             self._merger.forget(self._begins)
 
-    def under_way(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
+    def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""
-        return self._merger.under_way(sender, receiver, message)
+        return self._merger.find_in_flight(sender, receiver, message)
 
     # ---- Run protocol -------------------------------------------------------------------------------------------
 
     @property
-    def played(self) -> int:
+    def steps_available(self) -> int:
         return len(self._merger.times) - 1
 
     @property
-    def broken_at(self) -> int:
+    def violation_step(self) -> int:
         """The last step before the violation was detected, or 0 if there is none."""
-        return 0 if self.violation is None else self.step_at(self._merger.time_of(self.violation.at_us)) or self.played
+        return (
+            0
+            if self.violation is None
+            else self.step_at(self._merger.time_of(self.violation.at_us)) or self.steps_available
+        )
 
     def at_us(self, step: int) -> Micros:
         return self._merger.times[step]
@@ -102,17 +106,17 @@ class RecordedRun:
         times = self._merger.times
         return None if times[-1] < at_us else bisect_right(times, at_us) - 1
 
-    def play_to(self, step: int) -> bool:
-        return step <= self.played
+    def advance_to(self, step: int) -> bool:
+        return step <= self.steps_available
 
     def finish(self) -> None:
         """Do nothing: a recorded run cannot be advanced."""
 
-    def letter(self, number: int) -> Message | None:
-        return self.story.message(number)
+    def find_message(self, number: int) -> TracedMessage | None:
+        return self.trace.message(number)
 
-    def gets(self, node: NodeId, index: int) -> int | None:
-        return first_step_with_entry(self.story, node, index)
+    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
+        return first_step_with_entry(self.trace, node, index)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
-        return hits(self.story, pattern, after)
+        return find_hits(self.trace, pattern, after)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.causes.claims import Claim, VoteRejected
-from cluster.causes.observations import claim_of_turn, incomplete
-from cluster.causes.story import Gap, Story
+from cluster.causes.observations import claim_of_turn, gap_claim
+from cluster.causes.story import Gap, RunTrace
 from cluster.core.raft.ready import VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.types import NodeId
@@ -25,7 +25,7 @@ RULES: Final[dict[VoteRule, str]] = {
 }
 
 
-def why_refused(trace: Story, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
+def why_vote_rejected(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
     """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`, if there was one."""
     for turn in reversed(trace.turns):
         if turn.step > step or (nodes and turn.node not in nodes):
@@ -36,11 +36,11 @@ def why_refused(trace: Story, nodes: tuple[NodeId, ...], step: int) -> list[Clai
     return []
 
 
-def _why_rejected(trace: Story, turn: Turn, report: VoteDecided) -> list[Claim]:
+def _why_rejected(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
     message = turn.trigger if trace.message(turn.trigger) is not None else 0
     rejected = VoteRejected(turn.step, turn.node, report.candidate, report.term, report.pre, message, report.cause)
     field = None if report.cause is None else RULES.get(report.cause.code)
     changed = None if field is None else trace.change_before(turn, field)
     if changed is None:
         return [rejected]
-    return [rejected, incomplete(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(trace, changed)]
+    return [rejected, gap_claim(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(trace, changed)]

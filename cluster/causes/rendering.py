@@ -9,7 +9,7 @@ from typing import Any, Final
 from cluster.causes import claims
 from cluster.causes.claims import Claim, EntrySource, MessageSummary, Obstacle, Rejection, Removal
 from cluster.commands import display_command
-from cluster.commands.mistakes import MISTAKES
+from cluster.commands.mistakes import INJECTED_BUGS
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId
@@ -384,7 +384,7 @@ def _fault_started(claim: claims.FaultStarted) -> str:
 
 
 def _bug_injected(claim: claims.BugInjected) -> str:
-    return f"injected bug {claim.name}: {MISTAKES[claim.name].does}"
+    return f"injected bug {claim.name}: {INJECTED_BUGS[claim.name].does}"
 
 
 def _trace_incomplete(claim: claims.TraceIncomplete) -> str:

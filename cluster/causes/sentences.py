@@ -17,10 +17,10 @@ from cluster.core.kv.ops import Stamped, decode_write
 from cluster.core.raft.membership import decode_membership
 from cluster.core.raft.messages import Entry, EntryKind
 from cluster.core.types import SECOND, Micros
-from cluster.telemetry.turns import RECORD, Happening, LostMessage, SentMessage, Turn
+from cluster.telemetry.turns import RECORD, ExternalEvent, LostMessage, SentMessage, Turn
 
 
-def seconds(at_us: Micros) -> str:
+def format_seconds(at_us: Micros) -> str:
     """Format a time as `1.1880 s`."""
     return f"{at_us / SECOND:.4f} s"
 
@@ -30,30 +30,30 @@ def message_content(sent: SentMessage) -> str:
     return rendering.content(summarize(sent))
 
 
-def message(sent: SentMessage) -> str:
+def describe_message(sent: SentMessage) -> str:
     """Describe a message: `m906, VoteResponse from n5 to n4 (granted, term 2)`."""
     content = message_content(sent)
     return f"m{sent.number}, {sent.kind} from {sent.sender} to {sent.receiver}{f' ({content})' if content else ''}"
 
 
-def reason_of_loss(lost: LostMessage) -> str:
+def describe_loss(lost: LostMessage) -> str:
     """Describe why a message was lost."""
     return rendering.loss_cause(lost.why, lost.fault)
 
 
-def taken(turn: Turn, sent: SentMessage | None) -> str:
+def describe_input(turn: Turn, sent: SentMessage | None) -> str:
     """Describe the input of a turn. `sent` is the message that it received, if the trace contains the sending."""
     if turn.took == RECORD:
         return f"{turn.node}'s trace begins"
     return rendering.input_text(turn.node, input_of(turn, sent))
 
 
-def operation_in_words(operation: object) -> str:
+def describe_operation(operation: object) -> str:
     """Describe a client operation: `put colour blue`."""
     return rendering.operation_text(summarize_operation(operation))
 
 
-def entry_in_words(entry: Entry) -> str:
+def describe_entry(entry: Entry) -> str:
     """Describe the content of a log entry: `put colour blue`."""
     if entry.kind == EntryKind.NOOP:
         return "no-op (new leader's first entry)"
@@ -65,32 +65,32 @@ def entry_in_words(entry: Entry) -> str:
         )
     command = decode_write(entry.data)
     if not isinstance(command, Stamped):
-        return operation_in_words(command)
-    return "clock update" if command.write is None else operation_in_words(command.write)
+        return describe_operation(command)
+    return "clock update" if command.write is None else describe_operation(command.write)
 
 
-def group_change_in_words(turn: Turn) -> str:
+def describe_membership_change(turn: Turn) -> str:
     """Describe how a turn changed the node's membership, or return "" if it did not."""
     return rendering.membership_change_text(effects_of(turn).role)
 
 
-def changes_in_words(turn: Turn) -> str:
+def describe_effects(turn: Turn) -> str:
     """Describe the effects of a turn that other nodes can notice, or return "" if there are none."""
     return rendering.effects_text(effects_of(turn))
 
 
-def sentence_of_turn(turn: Turn, sent: SentMessage | None) -> str:
+def describe_turn(turn: Turn, sent: SentMessage | None) -> str:
     """Describe the input and the effects of a turn."""
     if turn.took == RECORD:
-        return taken(turn, sent)
+        return describe_input(turn, sent)
     return rendering.render(Handled(turn.step, turn.node, input_of(turn, sent), effects_of(turn)))
 
 
-def sentences_of_sent(turn: Turn) -> list[str]:
+def describe_sent_messages(turn: Turn) -> list[str]:
     """Describe the messages that a turn sent: `n1 sends AppendEntries to n2, n3 (m909, m910; term 2, entry 21)`."""
     return [rendering.render(claim) for claim in sent_claims(turn)]
 
 
-def sentence_of_happening(happening: Happening) -> str:
+def describe_happening(happening: ExternalEvent) -> str:
     """Describe a fault, a process change or a violation."""
     return rendering.render(claim_of_happening(happening))

@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.causes.export import Export
-from cluster.causes.sentences import reason_of_loss, sentence_of_turn
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_loss, describe_turn
+from cluster.causes.story import RunTrace
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.turns import GOSSIP, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_line
@@ -25,7 +25,7 @@ PARSER: Final = r"(?<event>.*)\n(?<host>\S*) (?<clock>{.*})"
 Clock = dict[NodeId, int]
 
 
-def export_shiviz(trace: Story, first: int, last: int) -> Export:
+def export_shiviz(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as a ShiViz log."""
     events = [_format_event(text, node, clock) for text, node, clock in _events(trace, first, last)]
     return Export(f"{PARSER}\n\n{''.join(events)}", events=len(events))
@@ -36,7 +36,7 @@ def _format_event(text: str, node: NodeId, clock: Clock) -> str:
     return f"{escape_line(text)}\n{escape_identifier(node)} {json.dumps(counts)}\n"
 
 
-def _events(trace: Story, first: int, last: int) -> Iterator[tuple[str, NodeId, Clock]]:
+def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeId, Clock]]:
     clocks: dict[NodeId, Clock] = {}
     sent: dict[int, Clock] = {}  # message id -> the sender's clock
     for turn in trace.turns:
@@ -60,13 +60,13 @@ def _is_shown(turn: Turn) -> bool:
     return took or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
 
 
-def _text(trace: Story, turn: Turn) -> str:
+def _text(trace: RunTrace, turn: Turn) -> str:
     delivery = trace.message(turn.trigger)
     alike: dict[tuple[str, str], list[SentMessage]] = {}
     for message in turn.sent:
         if message.kind != GOSSIP and (end := trace.message(message.number)) is not None and end.lost is not None:
-            alike.setdefault((message.kind, reason_of_loss(end.lost)), []).append(message)
-    text = sentence_of_turn(turn, None if delivery is None else delivery.sent)
+            alike.setdefault((message.kind, describe_loss(end.lost)), []).append(message)
+    text = describe_turn(turn, None if delivery is None else delivery.sent)
     for (kind, why), sent in alike.items():
         receivers = ", ".join([one.receiver for one in sent])
         ids = ", ".join([f"m{one.number}" for one in sent])

@@ -12,8 +12,8 @@ import msgspec
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim, Losses
-from cluster.causes.observations import claim_of_happening, claim_of_turn, effects_of, group_losses, incomplete
-from cluster.causes.story import Gap, Message, Story
+from cluster.causes.observations import claim_of_happening, claim_of_turn, effects_of, gap_claim, group_losses
+from cluster.causes.story import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import GOSSIP, LostMessage, Turn
@@ -37,7 +37,7 @@ class Undelivered(msgspec.Struct, frozen=True):
         return {losses.fault for _, losses in self.lost}
 
 
-def undelivered(trace: Story, deliveries: Iterable[Message], until: int) -> Undelivered:
+def classify_undelivered(trace: RunTrace, deliveries: Iterable[TracedMessage], until: int) -> Undelivered:
     """Classify the messages that had not arrived by step `until`."""
     outcomes = [(delivery.sent.number, trace.outcome(delivery, until)) for delivery in deliveries]
     return Undelivered(
@@ -47,12 +47,12 @@ def undelivered(trace: Story, deliveries: Iterable[Message], until: int) -> Unde
     )
 
 
-def gaps_of(trace: Story, nodes: Iterable[NodeId], since: int, until: int) -> list[Claim]:
+def gap_claims(trace: RunTrace, nodes: Iterable[NodeId], since: int, until: int) -> list[Claim]:
     """Report each node's newest gap between two steps."""
-    return [incomplete(gap, until) for node in nodes if (gap := trace.gap(node, since, until)) is not None]
+    return [gap_claim(gap, until) for node in nodes if (gap := trace.gap(node, since, until)) is not None]
 
 
-def why_nothing_came(trace: Story, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
+def why_nothing_received(trace: RunTrace, node: NodeId, other: NodeId, since: Turn, until: Turn) -> Iterator[Claim]:
     """Explain why `node` received nothing more from `other` between two of its turns."""
     last = trace.message(since.trigger)
     begin = since.step if last is None else last.sent.step
@@ -61,7 +61,7 @@ def why_nothing_came(trace: Story, node: NodeId, other: NodeId, since: Turn, unt
         for delivery in _raft_messages_between(trace, other, node, begin, until.step)
         if last is None or delivery.sent.number > last.sent.number
     ]
-    missing = undelivered(trace, deliveries, until.step)
+    missing = classify_undelivered(trace, deliveries, until.step)
     for step, losses in missing.lost:
         yield claims.TrafficLost(step, other, node, losses)
     if missing.pending:
@@ -71,11 +71,11 @@ def why_nothing_came(trace: Story, node: NodeId, other: NodeId, since: Turn, unt
         if turn.step > begin and (role := effects_of(turn).role) is not None and role.before == "leader":
             yield claim_of_turn(trace, turn)
             break
-    yield from gaps_of(trace, (node, other), begin, until.step)
-    yield from faults_in_force(trace, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
+    yield from gap_claims(trace, (node, other), begin, until.step)
+    yield from active_faults(trace, (node, other), since.step, until.step, missing.faults, late=bool(missing.pending))
 
 
-def nodes_not_heard(trace: Story, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
+def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> Iterator[Claim]:
     """List the peers that had been silent for a long time at a leader's turn `until`, and the fate of their messages.
 
     `elected` is the turn in which it became leader, or the gap that hides that turn.
@@ -94,7 +94,7 @@ def nodes_not_heard(trace: Story, until: Turn, elected: Turn | Gap | None) -> It
     for peer in sorted_by_number(peers):
         heard = next((turn for turn in turns if turn.sender == peer and turn.took != GOSSIP), None)
         if heard is None:
-            yield from gaps_of(trace, (leader,), since, until.step)
+            yield from gap_claims(trace, (leader,), since, until.step)
             continue
         if until.at_us - heard.at_us < _SILENCE_MIN_US:
             continue
@@ -102,21 +102,21 @@ def nodes_not_heard(trace: Story, until: Turn, elected: Turn | Gap | None) -> It
             *_raft_messages_between(trace, leader, peer, heard.step, until.step),
             *_raft_messages_between(trace, peer, leader, heard.step, until.step),
         ]
-        missing = undelivered(trace, deliveries, until.step)
+        missing = classify_undelivered(trace, deliveries, until.step)
         message = heard.trigger if trace.message(heard.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
         yield claims.PeerSilent(
             heard.step, leader, peer, message, until.step, until.at_us - heard.at_us, lost, missing.pending
         )
-        yield from gaps_of(trace, (peer,), heard.step, until.step)
+        yield from gap_claims(trace, (peer,), heard.step, until.step)
         silent.append(peer)
         first = min(first, heard.step)
         faults |= missing.faults
         late |= bool(missing.pending)
-    yield from faults_in_force(trace, silent, first, until.step, faults, late=late)
+    yield from active_faults(trace, silent, first, until.step, faults, late=late)
 
 
-def why_nobody_voted(trace: Story, node: NodeId, since: int, until: int) -> Iterator[Claim]:
+def why_nobody_voted(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
     lost = (trace.message(one.number) for one in trace.losses if since <= one.step <= until)
     deliveries = [
@@ -124,25 +124,23 @@ def why_nobody_voted(trace: Story, node: NodeId, since: int, until: int) -> Iter
         for one in lost
         if one is not None and one.sent.kind != GOSSIP and node in (one.sent.sender, one.sent.receiver)
     ]
-    missing = undelivered(trace, deliveries, until)
+    missing = classify_undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
         yield claims.TrafficLost(step, node, None, losses)
-    yield from [incomplete(gap, until) for gap in missing.gaps]
-    yield from faults_in_force(trace, (), until, until, missing.faults)
+    yield from [gap_claim(gap, until) for gap in missing.gaps]
+    yield from active_faults(trace, (), until, until, missing.faults)
 
 
-def faults_in_force(
-    trace: Story, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
+def active_faults(
+    trace: RunTrace, nodes: Sequence[NodeId], since: int, until: int, faults: set[int], *, late: bool = False
 ) -> Iterator[Claim]:
     """List, newest first, the given `faults` and the faults and process stops that affected `nodes` between two steps.
 
     With `late`, faults that delay messages count too.
     """
-    ended = {
-        one.event.id: one.step for one in trace.happenings if isinstance(one.event, FaultEnded) and one.step < until
-    }
+    ended = {one.event.id: one.step for one in trace.events if isinstance(one.event, FaultEnded) and one.step < until}
     kinds = (*_MACHINE_FAULTS, *(_DELAYING_FAULTS if late else ()))
-    for one in reversed(trace.happenings):
+    for one in reversed(trace.events):
         event = one.event
         if one.step > until:
             continue
@@ -156,7 +154,9 @@ def faults_in_force(
             yield claim_of_happening(one)
 
 
-def _raft_messages_between(trace: Story, sender: NodeId, receiver: NodeId, since: int, until: int) -> list[Message]:
+def _raft_messages_between(
+    trace: RunTrace, sender: NodeId, receiver: NodeId, since: int, until: int
+) -> list[TracedMessage]:
     sent = [sent for turn in trace.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
     wanted = [one.number for one in sent if one.receiver == receiver and one.kind != GOSSIP]
     return [delivery for number in wanted if (delivery := trace.message(number)) is not None]

@@ -20,9 +20,9 @@ from cluster.telemetry.turns import (
     NEW_NODE,
     RECORD,
     START,
+    ExternalEvent,
     FieldChange,
     GapCause,
-    Happening,
     LostMessage,
     Record,
     SentMessage,
@@ -34,7 +34,7 @@ from cluster.telemetry.turns import (
 _step = attrgetter("step")
 
 
-class Message(msgspec.Struct, frozen=True, gc=False):
+class TracedMessage(msgspec.Struct, frozen=True, gc=False):
     """A message with the turn that received it, or its loss. With neither, it is in flight or queued."""
 
     sent: SentMessage
@@ -56,13 +56,13 @@ class Gap(msgspec.Struct, frozen=True, gc=False):
         return has_begun and (self.until is None or self.until > since)
 
 
-class Story:
+class RunTrace:
     """An append-only trace with indexes. `turns`, `losses` and `events` are ordered by step, and are read-only."""
 
     def __init__(self) -> None:
         self.turns: list[Turn] = []
         self.losses: list[LostMessage] = []
-        self.happenings: list[Happening] = []
+        self.events: list[ExternalEvent] = []
         self.logs = LogReplay()
         self.reconfigurations: list[Turn] = []  # the turns in which a leader reported its configuration
         self._interruptions: list[TraceInterrupted] = []
@@ -82,8 +82,8 @@ class Story:
         if isinstance(record, LostMessage):
             self.losses.append(record)
             self._lost[record.number] = record
-        elif isinstance(record, Happening):
-            self.happenings.append(record)
+        elif isinstance(record, ExternalEvent):
+            self.events.append(record)
             if isinstance(record.event, ProcessChanged):
                 self._processes.setdefault(record.event.node, []).append((record.step, record.event.state))
         elif isinstance(record, TraceInterrupted):
@@ -136,9 +136,9 @@ class Story:
         for changed in turn.changed:
             self._changes.setdefault((turn.node, changed.field), []).append(turn)
 
-    def behind(self, step: int, nodes: Sequence[NodeId]) -> Story:
+    def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
         """Return a new trace that begins with each node's state at `step` and contains all later records."""
-        later = Story()
+        later = RunTrace()
         for node in nodes:
             later._processes[node] = [(step, self.process(node, step))]
             values = [self.value(node, field, step) for field in FIELDS]
@@ -154,7 +154,7 @@ class Story:
         records: list[Turn | TraceInterrupted] = [one for one in self._interruptions if one.step > step]
         for record in sorted([*records, *self.since(step)], key=_step):
             later.add(record)
-        for happening in self.happenings:
+        for happening in self.events:
             if happening.step > step:
                 later.add(happening)
         for lost in self.losses:
@@ -174,7 +174,7 @@ class Story:
     @property
     def steps(self) -> int:
         """The last step with a node input, fault, process change or violation."""
-        return max(_last_step(self.turns), _last_step(self.happenings))
+        return max(_last_step(self.turns), _last_step(self.events))
 
     def at(self, step: int) -> Sequence[Turn]:
         """Return the turns of one step. There are none if it only involved a client, a disk or a lost message."""
@@ -184,9 +184,9 @@ class Story:
         """Return all turns after `step`."""
         return self.turns[bisect_right(self.turns, step, key=_step) :]
 
-    def done_at(self, step: int) -> Sequence[Happening]:
+    def events_at(self, step: int) -> Sequence[ExternalEvent]:
         """Return the faults, process changes and violations of one step."""
-        done = self.happenings
+        done = self.events
         return done[bisect_left(done, step, key=_step) : bisect_right(done, step, key=_step)]
 
     def turns_of(self, node: NodeId, until: int) -> Sequence[Turn]:
@@ -240,12 +240,12 @@ class Story:
 
     # ---- causes -------------------------------------------------------------------------------------------------
 
-    def message(self, number: int) -> Message | None:
+    def message(self, number: int) -> TracedMessage | None:
         """Return a message by id, or None if it has not been sent or the id belongs to something else, like a timer."""
         found = self._sent.get(number)
-        return None if found is None else Message(found[0], self._handled.get(number), self._lost.get(number))
+        return None if found is None else TracedMessage(found[0], self._handled.get(number), self._lost.get(number))
 
-    def outcome(self, message: Message, until: int) -> Turn | LostMessage | Gap | None:
+    def outcome(self, message: TracedMessage, until: int) -> Turn | LostMessage | Gap | None:
         """Return a message's fate by step `until`: its reception, its loss, a gap that hides it, or None."""
         sent = message.sent
         if message.taken is not None:
@@ -260,7 +260,7 @@ class Story:
                 return gap
         return lost if lost is not None and lost.step <= until else None
 
-    def taken(self, number: int) -> Turn | None:
+    def handler_of(self, number: int) -> Turn | None:
         """Return the turn that handled the input with this id, which need not be a message."""
         return self._handled.get(number)
 
@@ -325,5 +325,5 @@ def _value_set_by(turn: Turn | None, field: str) -> Value:
     return NEW_NODE[FIELDS.index(field)] if changed is None else changed.after
 
 
-def _last_step(records: Sequence[Turn | Happening]) -> int:
+def _last_step(records: Sequence[Turn | ExternalEvent]) -> int:
     return records[-1].step if records else 0

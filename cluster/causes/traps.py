@@ -6,28 +6,28 @@ Roles follow the node's own view: `from leader` means the leader that it current
 
 from __future__ import annotations
 
-from cluster.causes.patterns import MESSAGE, Pattern, Targets, is_deed, meets_condition
-from cluster.causes.phrases import WordReader, pattern_in
+from cluster.causes.patterns import MESSAGE, Pattern, Targets, matches_event, meets_condition
+from cluster.causes.phrases import WordReader, read_pattern
 from cluster.commands.words import split
 from cluster.core.effects import FromGossip, FromPeer
-from cluster.core.raft.messages import Append, Appended
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse
 from cluster.core.types import NodeId
-from cluster.telemetry.turns import GOSSIP, SentMessage, Turn, kind_of
+from cluster.telemetry.turns import GOSSIP, SentMessage, Turn, message_kind
 
 _EXTERNAL_EVENTS = ("start", "crash", "pause", "fault")
 
 
-def is_trap(pattern: Pattern) -> bool:
+def can_break_on(pattern: Pattern) -> bool:
     """Check whether a node can detect the pattern by itself, so that it can serve as a breakpoint."""
     return pattern.what not in _EXTERNAL_EVENTS and not pattern.lost
 
 
-def traps(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
+def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     """Parse breakpoint patterns. Raise `UsageError`."""
     found = []
     for text in texts:
         line = WordReader(text, split(text, signs=False))
-        found.append(pattern_in(line))
+        found.append(read_pattern(line))
         line.end()
     return tuple(found)
 
@@ -37,9 +37,12 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
     if pattern.what != MESSAGE:
         return False
     message = input.message
-    is_heartbeat = isinstance(message, Append) and not message.entries
+    is_heartbeat = isinstance(message, AppendEntries) and not message.entries
     # Only the sender knows whether a response belongs to a heartbeat, so accept both kinds.
-    kinds = {kind_of(message, beat=is_heartbeat), kind_of(message, beat=is_heartbeat or isinstance(message, Appended))}
+    kinds = {
+        message_kind(message, beat=is_heartbeat),
+        message_kind(message, beat=is_heartbeat or isinstance(message, AppendEntriesResponse)),
+    }
     sent = SentMessage(0, 0, 0, input.sender, node, min(kinds), message)
     named = not kinds.isdisjoint(pattern.kinds) if pattern.kinds else GOSSIP not in kinds
     return (
@@ -52,7 +55,7 @@ def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, l
 
 def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
     """Check whether a node must stop after the input that it has just handled."""
-    return pattern.what != MESSAGE and _is_among_targets(turn.node, pattern.of, leader) and is_deed(turn, pattern)
+    return pattern.what != MESSAGE and _is_among_targets(turn.node, pattern.of, leader) and matches_event(turn, pattern)
 
 
 def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:

@@ -12,31 +12,37 @@ from cluster.causes.claims import Claim, Effects
 from cluster.causes.observations import (
     claim_of_happening,
     claim_of_turn,
+    describe_handled,
     effects_of,
-    handled,
-    incomplete,
+    gap_claim,
     input_of,
     is_election_timeout,
     node_status,
     responsible_fault,
     summarize,
 )
-from cluster.causes.reasons import shortened
-from cluster.causes.silence import faults_in_force, nodes_not_heard, why_nobody_voted, why_nothing_came
-from cluster.causes.story import Gap, Story
+from cluster.causes.reasons import shorten_chain
+from cluster.causes.silence import active_faults, silent_peers, why_nobody_voted, why_nothing_received
+from cluster.causes.story import Gap, RunTrace
 from cluster.core.effects import Order
-from cluster.core.raft.messages import Append, Appended, RequestVote, TimeoutNow, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
 from cluster.core.raft.ready import VoteHeard
 from cluster.core.types import NodeId
 from cluster.telemetry.turns import DISK, PRE_VOTE_RESPONSE, RECORD, TIMER, SentMessage, Turn
 
 
-def why_turn(trace: Story, turn: Turn) -> list[Claim]:
+def why_turn(trace: RunTrace, turn: Turn) -> list[Claim]:
     """Describe a turn, then its causes."""
-    return shortened(_causes_back(trace, turn))
+    return shorten_chain(_causes_back(trace, turn))
 
 
-def cause(trace: Story, turn: Turn) -> Claim | None:
+def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
     """Return the direct cause of a turn, or None if it has none in the trace.
 
     For a vote that is the vote request, although the full chain lists the other votes first.
@@ -47,7 +53,7 @@ def cause(trace: Story, turn: Turn) -> Claim | None:
     return next((claim for claim in why_turn(trace, turn)[1:] if claim.step < turn.step), None)
 
 
-def _causes_back(trace: Story, turn: Turn) -> Iterator[Claim]:
+def _causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     current: Turn | Gap | None = turn
     while isinstance(current, Turn):
         yield claim_of_turn(trace, current)
@@ -66,7 +72,7 @@ def _causes_back(trace: Story, turn: Turn) -> Iterator[Claim]:
             yield from _earlier_votes(trace, current, began, pre=True)
             current = began
         elif role is not None and role.before == "leader" and not current.sender:
-            yield from nodes_not_heard(trace, current, trace.change_before(current, "role"))
+            yield from silent_peers(trace, current, trace.change_before(current, "role"))
             return
         elif is_election_timeout(current):
             yield from _why_timer_expired(trace, current)
@@ -74,33 +80,33 @@ def _causes_back(trace: Story, turn: Turn) -> Iterator[Claim]:
         else:
             current = turn_that_caused(trace, current) or _gap_that_hides_cause(trace, current)
     if current is not None:
-        yield incomplete(current, turn.step)
+        yield gap_claim(current, turn.step)
 
 
 # ---- messages --------------------------------------------------------------------------------------------------------
 
 
-def turn_that_caused(trace: Story, turn: Turn) -> Turn | None:
+def turn_that_caused(trace: RunTrace, turn: Turn) -> Turn | None:
     """Find the turn that decided to send the message, or to submit the write, that `turn` handled."""
     delivery = trace.message(turn.trigger)
     origin = trace.cause_of(turn)
     return origin if delivery is None or origin is None else turn_that_decided(trace, delivery.sent, origin)
 
 
-def _gap_that_hides_cause(trace: Story, turn: Turn) -> Gap | None:
+def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
     """Find the gap that hides the origin of the handled message or write. Other inputs have no cause in the cluster."""
     if turn.sender:
         return trace.gap(turn.sender, 0, turn.step) or trace.gap(turn.node, 0, turn.step)
     return trace.gap(turn.node, 0, turn.step) if turn.took == DISK else None
 
 
-def turn_that_decided(trace: Story, sent: SentMessage, sender: Turn) -> Turn:
+def turn_that_decided(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn:
     """Find the turn that decided to send a message. Votes and acknowledgements leave later, after a disk write."""
     if isinstance(sent.message, TimeoutNow):
         return _transfer_command(trace, sent, sender) or sender
     if sender.took != DISK:
         return sender
-    if isinstance(sent.message, Vote | Appended):
+    if isinstance(sent.message, RequestVoteResponse | AppendEntriesResponse):
         for turn in trace.turns_before(sender):
             if turn.sender == sent.receiver and _is_response(sent, trace, turn):
                 return turn
@@ -110,7 +116,7 @@ def turn_that_decided(trace: Story, sent: SentMessage, sender: Turn) -> Turn:
     return trace.cause_of(sender) or sender
 
 
-def _transfer_command(trace: Story, sent: SentMessage, sender: Turn) -> Turn | None:
+def _transfer_command(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn | None:
     """Find the command behind a TimeoutNow. There is none if the leader hands over because it left the cluster."""
     if sender.change("role") is not None:
         return None
@@ -122,14 +128,14 @@ def _transfer_command(trace: Story, sent: SentMessage, sender: Turn) -> Turn | N
     return None
 
 
-def _is_response(sent: SentMessage, trace: Story, turn: Turn) -> bool:
+def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
     """Check whether `sent` responds to the message that `turn` received. Responses repeat fields of their request."""
     delivery = trace.message(turn.trigger)
     request = None if delivery is None else delivery.sent.message
     match sent.message, request:
-        case Vote(pre=pre, term=term, granted=granted), RequestVote() as asked:
+        case RequestVoteResponse(pre=pre, term=term, granted=granted), RequestVote() as asked:
             return pre == asked.pre and (term == asked.term or not granted)
-        case Appended(term=term, seq=seq, match_index=index, accepted=accepted), Append() as asked:
+        case AppendEntriesResponse(term=term, seq=seq, match_index=index, accepted=accepted), AppendEntries() as asked:
             same_round = seq == asked.seq and (term == asked.term or not accepted)
             return same_round and index in (asked.prev_index, asked.prev_index + len(asked.entries))
     return False
@@ -138,7 +144,7 @@ def _is_response(sent: SentMessage, trace: Story, turn: Turn) -> bool:
 # ---- elections -------------------------------------------------------------------------------------------------------
 
 
-def _earlier_votes(trace: Story, won: Turn, began: Turn | Gap | None, *, pre: bool) -> list[Claim]:
+def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre: bool) -> list[Claim]:
     """List the votes received between `began` and the deciding vote, newest first, with duplicates marked."""
     if not isinstance(began, Turn):
         return []
@@ -160,7 +166,7 @@ def _earlier_votes(trace: Story, won: Turn, began: Turn | Gap | None, *, pre: bo
     return votes[::-1]
 
 
-def _why_timer_expired(trace: Story, expired: Turn) -> Iterator[Claim]:
+def _why_timer_expired(trace: RunTrace, expired: Turn) -> Iterator[Claim]:
     """Explain an election timeout: what last reset the timer, and what happened to the leader's messages since."""
     node = expired.node
     first = expired
@@ -176,20 +182,20 @@ def _why_timer_expired(trace: Story, expired: Turn) -> Iterator[Claim]:
     if reset is None:
         return
     if isinstance(reset, Gap):
-        yield incomplete(reset, expired.step)
+        yield gap_claim(reset, expired.step)
         return
-    yield claims.TimerReset(reset.step, handled(trace, reset), first.step, first.at_us - reset.at_us)
+    yield claims.TimerReset(reset.step, describe_handled(trace, reset), first.step, first.at_us - reset.at_us)
     awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
     if reset.took == TIMER:  # the node was leader and stepped down
         yield from list(_causes_back(trace, reset))[1:]
     elif isinstance(awaited, str) and awaited != node:
-        yield from why_nothing_came(trace, node, awaited, reset, first)
+        yield from why_nothing_received(trace, node, awaited, reset, first)
 
 
 # ---- one message, one step -------------------------------------------------------------------------------------------
 
 
-def message_outcome(trace: Story, number: int) -> Claim:
+def message_outcome(trace: RunTrace, number: int) -> Claim:
     """Describe what happened to a traced message by the end of the trace."""
     delivery = trace.message(number)
     assert delivery is not None, "the caller knows the message"
@@ -197,13 +203,13 @@ def message_outcome(trace: Story, number: int) -> Claim:
     if isinstance(outcome, Turn):
         return claim_of_turn(trace, outcome)
     if isinstance(outcome, Gap):
-        return incomplete(outcome, trace.steps)
+        return gap_claim(outcome, trace.steps)
     if outcome is None:
         return claims.MessagePending(delivery.sent.step, summarize(delivery.sent), trace.steps)
     return claims.MessageLost(outcome.step, summarize(delivery.sent), outcome.why, responsible_fault(trace, outcome))
 
 
-def why_message(trace: Story, number: int) -> list[Claim]:
+def why_message(trace: RunTrace, number: int) -> list[Claim]:
     """Describe what happened to a message, then why it was sent. Return nothing if `number` is not a message id."""
     delivery = trace.message(number)
     sender = trace.sender_of(number)
@@ -211,20 +217,22 @@ def why_message(trace: Story, number: int) -> list[Claim]:
         return []
     outcome = message_outcome(trace, number)
     faults = (
-        faults_in_force(trace, (), outcome.step, outcome.step, {outcome.fault})
+        active_faults(trace, (), outcome.step, outcome.step, {outcome.fault})
         if isinstance(outcome, claims.MessageLost)
         else ()
     )
     sent = claims.MessagesSent(sender.step, (summarize(delivery.sent),), after_write=sender.took == DISK)
-    return shortened([outcome, *faults, sent, *_causes_back(trace, turn_that_decided(trace, delivery.sent, sender))])
+    return shorten_chain(
+        [outcome, *faults, sent, *_causes_back(trace, turn_that_decided(trace, delivery.sent, sender))]
+    )
 
 
-def why_step(trace: Story, step: int) -> list[Claim]:
+def why_step(trace: RunTrace, step: int) -> list[Claim]:
     """Explain the most significant event of a step."""
     turns = sorted(trace.at(step), key=_significance)
     if turns:
         return why_turn(trace, turns[-1])
-    events = [claim_of_happening(happening) for happening in trace.done_at(step)]
+    events = [claim_of_happening(happening) for happening in trace.events_at(step)]
     lost = [one for one in trace.losses if one.step == step]
     return events or (why_message(trace, lost[0].number) if lost else [])
 

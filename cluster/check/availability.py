@@ -76,7 +76,7 @@ class GapMeter:
                 self._add_gap(Outage(self._gap_begin_us, line.at_us))
             self._gap_begin_us = line.at_us if self._waiting_processes else None
 
-    def availability_so_far(self) -> Availability:
+    def snapshot(self) -> Availability:
         """Return the metrics so far, counting an unfinished gap up to the last record."""
         longest_us = self._longest_us
         outage_us = self._outage_us
@@ -98,9 +98,9 @@ class GapMeter:
                 self._outages.append(gap)
 
 
-def availability(lines: Iterable[HistoryLine], floor_us: Micros = FLOOR_US) -> Availability:
+def measure_availability(lines: Iterable[HistoryLine], floor_us: Micros = FLOOR_US) -> Availability:
     """Measure the availability of a complete history."""
     meter = GapMeter(floor_us)
     for line in lines:
         meter.feed(line)
-    return meter.availability_so_far()
+    return meter.snapshot()

@@ -11,13 +11,13 @@ from collections.abc import Iterable, Sequence
 
 from cluster.check.configuration import Config, Value
 from cluster.check.register import Op
-from cluster.check.search import Effort, Search, TooHard, shortest_unexplained
+from cluster.check.search import Search, SearchLimitExceeded, StepCounter, find_shortest_failing_prefix
 
 BUDGET_STEPS = 4_000
 NEVER = 1 << 62
 
 # The record type ("invoke", "ok", "fail" or "info") and its operation.
-Happening = tuple[str, Op]
+HistoryEvent = tuple[str, Op]
 # (mask of linearized operations, register value, mask of possibly hidden operations); see `register`.
 Node = tuple[int, Value, int]
 
@@ -29,7 +29,7 @@ class Burst:
     """
 
     def __init__(
-        self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+        self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
     ) -> None:
         self._starts = list(starts)
         self._effort = effort
@@ -71,10 +71,10 @@ class Burst:
         answer = search.advance(BUDGET_STEPS)
         self._effort.steps += search.steps
         if answer is None:
-            raise TooHard(f"a burst of concurrent operations needs more than {BUDGET_STEPS} search steps")
+            raise SearchLimitExceeded(f"a burst of concurrent operations needs more than {BUDGET_STEPS} search steps")
         return answer
 
-    def settled(self, node: Node) -> Node:
+    def normalize(self, node: Node) -> Node:
         """Linearize every eligible read of the current value. This never rules out a linearization."""
         done, state, maybe_hidden = node
         reads = self._reads.get(state, ())
@@ -87,7 +87,7 @@ class Burst:
             if done == before:
                 return done, state, maybe_hidden & ~done
 
-    def complete(self, node: Node) -> bool:
+    def is_complete(self, node: Node) -> bool:
         return not self._required_mask & ~node[0]
 
     def _all_written(self, starts: list[Node]) -> bool:
@@ -118,7 +118,7 @@ class Burst:
         """Return the position of the first completion not yet linearized. Later invocations are not eligible."""
         return next((ended for ended, bit in self._required_completions if not done & bit), NEVER)
 
-    def branches(self, node: Node) -> list[Node]:
+    def successors(self, node: Node) -> list[Node]:
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
         done, state, maybe_hidden = node
         limit = self._next_completion(done)
@@ -172,23 +172,23 @@ class Burst:
         return done | taken, state, maybe_hidden & ~taken
 
 
-def can_explain_burst(
-    starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+def is_burst_linearizable(
+    starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
 ) -> bool:
     """Return whether the burst is linearizable from one of `starts`. Raise `SearchLimitExceeded`."""
     return Burst(starts, pending, happenings, effort).is_linearizable()
 
 
-def first_inexplicable(
-    starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[Happening], effort: Effort
+def find_first_violation(
+    starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
     The whole burst must be non-linearizable. Raise `SearchLimitExceeded`.
     """
     return (
-        shortest_unexplained(
-            len(happenings), lambda length: can_explain_burst(starts, pending, happenings[:length], effort)
+        find_shortest_failing_prefix(
+            len(happenings), lambda length: is_burst_linearizable(starts, pending, happenings[:length], effort)
         )
         - 1
     )

@@ -27,7 +27,7 @@ def without_operation(config: Config, bit: int) -> Config:
     return config[0], config[1] & ~bit, config[2] & ~bit
 
 
-def lowest_first(config: Config, equals: int) -> Config:
+def canonicalize(config: Config, equals: int) -> Config:
     """Return the canonical form of `config` for the interchangeable operations in `equals`.
 
     Linearized operations get the lowest bits, followed by the possibly hidden ones.
@@ -51,7 +51,7 @@ def _with_bits_swapped(mask: int, one: int, other: int) -> int:
     return mask ^ (one | other) if bool(mask & one) != bool(mask & other) else mask
 
 
-def bits_of(mask: int) -> list[int]:
+def split_bits(mask: int) -> list[int]:
     bits: list[int] = []
     while mask:
         low = mask & -mask

@@ -23,7 +23,7 @@ _NOTHING = (NEVER, -1)
 _BEFORE_ALL = (-1, -1)
 
 
-def is_plainly_linearizable(operations: Sequence[Operation], start: State) -> bool:
+def prove_linearizable(operations: Sequence[Operation], start: State) -> bool:
     """Return True if the fast test proves the history linearizable from `start`. False is inconclusive."""
     writers: dict[State, Operation] = {}
     for o in operations:

@@ -13,12 +13,12 @@ from copy import copy
 
 import msgspec
 
-from cluster.check.initial_values import first_values
+from cluster.check.initial_values import infer_initial_values
 from cluster.check.models import UNSEEN, State, quoted_content
 from cluster.check.operations import NEVER, Operation
-from cluster.check.orders import Linearizations, LinearizationSearch, ReachableStates, may_contribute_to
-from cluster.check.register_judge import RegisterJudge
-from cluster.check.search import TooHard
+from cluster.check.orders import LinearizationGraph, LinearizationSearch, ReachableStates, may_contribute_to
+from cluster.check.register_judge import RegisterChecker
+from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 
 _WORK_MAX = 60_000
@@ -42,7 +42,7 @@ class Excerpt(msgspec.Struct, frozen=True):
     left_out: int = 0
 
 
-def excerpt(known: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
+def build_excerpt(known: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
     """Return the history from index `first` on, plus the mutations pending then. `known` is in invocation order."""
     if first <= 0:
         return Excerpt(tuple(o for o in known if o.constrains), starts)
@@ -55,7 +55,7 @@ def excerpt(known: Sequence[Operation], first: int, starts: tuple[State, ...] | 
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
-def without_older_operations(known: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
+def drop_older_operations(known: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
     """Drop the operations that completed long before index `first`. Return the rest and the number dropped."""
     begin = first - _NEARBY
     if begin <= 0:
@@ -78,7 +78,7 @@ def _useful_unknowns(indeterminate: Sequence[Operation], recent: Sequence[Operat
     found: set[Operation] = set()
     growing = True
     while growing:
-        more = [o for o in indeterminate if o not in found and may_have_made(o, wanted)]
+        more = [o for o in indeterminate if o not in found and may_have_produced(o, wanted)]
         found.update(more)
         wanted |= {o.expect for o in more if o.f == "cas"}
         growing = bool(more)
@@ -90,8 +90,8 @@ def observed_value(operation: Operation) -> State:
     return operation.value if operation.f == "read" else operation.expect
 
 
-def may_have_made(operation: Operation, values: set[State]) -> bool:
-    """Return whether a mutation may have contributed to one of `values`. There are no false negatives."""
+def may_have_produced(operation: Operation, values: set[State]) -> bool:
+    """Return whether a mutation may have contributed to one of `reachable_values`. There are no false negatives."""
     if operation.f == "append":
         return any(may_contribute_to(operation, value or "") for value in values)
     return operation.value in values
@@ -100,68 +100,68 @@ def may_have_made(operation: Operation, values: set[State]) -> bool:
 def _possible_first_states(operations: Sequence[Operation]) -> tuple[State, ...]:
     """Return the candidate initial states: `UNSEEN` for all unobserved values, and absent only if it was observed."""
     absent = any(observed_value(o) is None for o in operations if o.f in ("read", "cas"))
-    return (UNSEEN, *first_values(operations, part=True)[not absent :])
+    return (UNSEEN, *infer_initial_values(operations, part=True)[not absent :])
 
 
-class BudgetedJudge:
+class BudgetedChecker:
     """Checks excerpts within a shared step budget. Once the budget is spent, every result is None."""
 
     def __init__(self, grows: bool, work: int = _WORK_MAX) -> None:
         self.grows = grows
-        self.left = work
+        self.steps_left = work
 
-    def explained(self, part: Excerpt) -> bool | None:
+    def is_linearizable(self, part: Excerpt) -> bool | None:
         """Return whether the excerpt is linearizable from some initial value, or None if undecided."""
-        if len(part.operations) > self.left:
+        if len(part.operations) > self.steps_left:
             return None
-        self.left -= len(part.operations)
+        self.steps_left -= len(part.operations)
         try:
-            starts = first_values(part.operations, part=True) if part.starts is None else part.starts
+            starts = infer_initial_values(part.operations, part=True) if part.starts is None else part.starts
             # With many indeterminate operations, searching for one linearization beats tracking all configurations.
             if not self.grows and sum(o.ended == NEVER for o in part.operations) <= _INDETERMINATE_MAX:
-                quick = RegisterJudge(part.operations, starts)
-                quick.judge_all()
-                self.left -= quick.steps // 10
+                quick = RegisterChecker(part.operations, starts)
+                quick.run_to_completion()
+                self.steps_left -= quick.steps // 10
                 if quick.state != UNKNOWN:
                     return quick.state == OK
-            return self._search_linearization(Linearizations(part.operations), starts)
-        except TooHard:
+            return self._search_linearization(LinearizationGraph(part.operations), starts)
+        except SearchLimitExceeded:
             return None
 
-    def values(self, part: Excerpt) -> tuple[list[State], list[State]]:
+    def reachable_values(self, part: Excerpt) -> tuple[list[State], list[State]]:
         """Return the values that the key can hold at any time, and at the end. The budget may truncate both lists."""
-        if len(part.operations) > self.left:
+        if len(part.operations) > self.steps_left:
             return [], []
-        self.left -= len(part.operations)
+        self.steps_left -= len(part.operations)
         try:
             tour = ReachableStates(part.operations)
             self._search_linearization(
                 tour, _possible_first_states(part.operations) if part.starts is None else part.starts
             )
-        except TooHard:
+        except SearchLimitExceeded:
             return [], []
         return [value for value in tour.states if value != UNSEEN], [value for value in tour.last if value != UNSEEN]
 
-    def _search_linearization(self, orders: Linearizations, starts: Sequence[State]) -> bool | None:
+    def _search_linearization(self, orders: LinearizationGraph, starts: Sequence[State]) -> bool | None:
         trial = LinearizationSearch(orders, starts[0], starts[1:])
-        answer = trial.advance(max(1, min(_CHECK_STEPS, self.left)))
-        self.left -= trial.steps
+        answer = trial.advance(max(1, min(_CHECK_STEPS, self.steps_left)))
+        self.steps_left -= trial.steps
         return answer
 
 
 # ---- short proofs ---------------------------------------------------------------------------------------------------
 
 
-def overlooked_write_proof(known: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
+def prove_stale_read(known: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
     """Try to prove the most common violation: operation `at` missed a mutation that completed before it started."""
     culprit = known[at]
     for change in _earlier_changes(known, at):
-        part = excerpt(known, change, starts)
-        few = without_unneeded(
+        part = build_excerpt(known, change, starts)
+        few = drop_unobserved(
             part.operations, [o for o in part.operations if o is not known[change]], culprit, grows=False
         )
         found = Excerpt(tuple(few), part.starts)
-        if BudgetedJudge(grows=False).explained(found) is False:
+        if BudgetedChecker(grows=False).is_linearizable(found) is False:
             return found
     return None
 
@@ -178,7 +178,7 @@ def _earlier_changes(known: Sequence[Operation], at: int) -> list[int]:
     return found
 
 
-def without_unneeded(
+def drop_unobserved(
     kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool
 ) -> list[Operation]:
     """Remove `left_out` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
@@ -186,7 +186,7 @@ def without_unneeded(
     while True:
         values = {observed_value(o) for o in kept if o not in gone and o.f in ("read", "cas")}
         texts: set[State] = {quoted_content(value) for value in values} if grows else values
-        back = {o for o in gone if o.f != "read" and may_have_made(o, texts)}
+        back = {o for o in gone if o.f != "read" and may_have_produced(o, texts)}
         if not back:
             return [o for o in kept if o not in gone]
         gone -= back

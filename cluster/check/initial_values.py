@@ -13,21 +13,21 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from cluster.check.formats.edn import EdnError, Symbol, edn_text, only_value_in_text
+from cluster.check.formats.edn import EdnError, Symbol, edn_text, parse_single_value
 from cluster.check.models import EMPTY, State, quoted_content
 from cluster.check.operations import NEVER, Operation
-from cluster.check.search import TooHard
+from cluster.check.search import SearchLimitExceeded
 from cluster.core.errors import UsageError
 
 # Sentinel for an initial value that the user did not state. It is not valid EDN.
 UNSTATED = "\1"
-FIRST_VALUES_MAX = 64
+INITIAL_VALUES_MAX = 64
 
 
-def said(text: str) -> State:
+def parse_initial_value(text: str) -> State:
     """Parse an initial value in JSON or EDN, and return its canonical EDN text. Raise `UsageError`."""
     try:
-        value = only_value_in_text(text)
+        value = parse_single_value(text)
     except EdnError as error:
         raise UsageError(f"cannot parse the initial value {text!r}: {error.reason}") from None
     if isinstance(value, Symbol) and value.name == "null":
@@ -37,7 +37,7 @@ def said(text: str) -> State:
     return None if value is None else edn_text(value)
 
 
-def normalized_first_value(value: State, operations: Sequence[Operation], model: str) -> State:
+def normalize_initial_value(value: State, operations: Sequence[Operation], model: str) -> State:
     """Normalize a stated initial value as `models.normalize_values` does for operations. Raise `UsageError`."""
     if any(o.f == "append" for o in operations):
         like = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
@@ -50,7 +50,7 @@ def normalized_first_value(value: State, operations: Sequence[Operation], model:
     return None if model == "kv" and value == '""' and not meant else value
 
 
-def first_values(operations: Sequence[Operation], part: bool = False) -> tuple[State, ...]:
+def infer_initial_values(operations: Sequence[Operation], part: bool = False) -> tuple[State, ...]:
     """Return the candidate initial values of one key, absent first. Raise `SearchLimitExceeded` if there are too many.
 
     Set `part` for an excerpt of a longer history: values of failed writes then remain candidates.
@@ -62,8 +62,8 @@ def first_values(operations: Sequence[Operation], part: bool = False) -> tuple[S
         for value in _values_before_appends(seen, observer.ended, operations) if grows else (seen,):
             if value not in found and (part or not _comes_from_failed_write(value, operations)):
                 found[value] = None
-            if len(found) > FIRST_VALUES_MAX:
-                raise TooHard(f"more than {FIRST_VALUES_MAX} initial values are possible")
+            if len(found) > INITIAL_VALUES_MAX:
+                raise SearchLimitExceeded(f"more than {INITIAL_VALUES_MAX} initial values are possible")
     return tuple(found)
 
 

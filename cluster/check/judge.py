@@ -22,21 +22,21 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from cluster.check.distinct_values import is_plainly_linearizable
-from cluster.check.excerpt import BudgetedJudge, excerpt, overlooked_write_proof, without_older_operations
-from cluster.check.initial_values import UNSTATED, first_values, normalized_first_value
-from cluster.check.mixed_spellings import refuse_mixed_spellings
-from cluster.check.models import State, prepare
-from cluster.check.operations import NEVER, Operation, Operations, until
-from cluster.check.orders import Linearizations, LinearizationSearch
-from cluster.check.register_judge import RegisterJudge
-from cluster.check.search import TooHard, shortest_unexplained
-from cluster.check.unwritten_values import first_read_of_unwritten
+from cluster.check.distinct_values import prove_linearizable
+from cluster.check.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
+from cluster.check.initial_values import UNSTATED, infer_initial_values, normalize_initial_value
+from cluster.check.mixed_spellings import reject_mixed_spellings
+from cluster.check.models import State, normalize_values
+from cluster.check.operations import NEVER, Operation, Operations, history_prefix
+from cluster.check.orders import LinearizationGraph, LinearizationSearch
+from cluster.check.register_judge import RegisterChecker
+from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
+from cluster.check.unwritten_values import find_unwritten_read
 from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 LINEARIZABLE = "linearizable"
 NOT_LINEARIZABLE = "not-linearizable"
-TURN_STEPS = 500
+SLICE_STEPS = 500
 # A step costs about 20 microseconds, and 300 bytes at most.
 STEPS_MAX = 200_000
 _PREFIX_STEPS = 2_000
@@ -68,7 +68,7 @@ class KeyViolation(msgspec.Struct, frozen=True):
     starts: tuple[State, ...] = (None,)
 
 
-class Judgement(msgspec.Struct, frozen=True):
+class HistoryResult(msgspec.Struct, frozen=True):
     """The result of checking a history.
 
     Attributes:
@@ -86,7 +86,7 @@ class Judgement(msgspec.Struct, frozen=True):
     first_values: dict[str, tuple[State, ...]] = {}
 
 
-class KeyTrial:
+class KeyChecker:
     """The resumable check of one key. Call `advance` until `state` is set.
 
     Attributes:
@@ -109,12 +109,12 @@ class KeyTrial:
         self.place = NEVER
         self.steps = 0
         self.patient = grows
-        if not grows and is_plainly_linearizable(operations, self.starts[0]):
+        if not grows and prove_linearizable(operations, self.starts[0]):
             self.state = OK
             self.explaining = self.starts[:1]
             self.steps = len(operations)
-        self._register_checker = None if grows or self.state else RegisterJudge(operations, starts)
-        self._orders: Linearizations | None = None
+        self._register_checker = None if grows or self.state else RegisterChecker(operations, starts)
+        self._orders: LinearizationGraph | None = None
         self._search: LinearizationSearch | None = None
         self._untried_first_values = list(starts)
         self._unwritten_read_at = NEVER  # position of the first read of a value that was never written
@@ -127,16 +127,16 @@ class KeyTrial:
         return self._orders is not None
 
     @property
-    def operations_judged(self) -> int:
+    def operations_checked(self) -> int:
         """The number of completions processed so far."""
         return len(self.operations) if self.state or self._register_checker is None else self._register_checker.returned
 
-    def hear(self, steps: int) -> None:
+    def advance(self, steps: int) -> None:
         if self._register_checker is None:
             self._search_order(steps)
             return
         before = self._register_checker.steps
-        self._register_checker.hear(steps)
+        self._register_checker.advance(steps)
         self.steps += self._register_checker.steps - before
         if self._register_checker.state == UNKNOWN:
             # Too hard for the register checker: later slices use the depth-first search.
@@ -164,7 +164,7 @@ class KeyTrial:
         """Continue the depth-first search, trying one initial value after another."""
         try:
             orders = self._orders = self._orders or self._orders_to_search()
-        except TooHard as hard:
+        except SearchLimitExceeded as hard:
             self.give_up(str(hard))
             return
         search = self._search = self._search or LinearizationSearch(orders, self._untried_first_values.pop(0))
@@ -206,11 +206,11 @@ class KeyTrial:
                 self.place = place
                 self._orders = self._search = None
 
-    def _orders_to_search(self) -> Linearizations:
+    def _orders_to_search(self) -> LinearizationGraph:
         """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
-        found = first_read_of_unwritten(self.operations, self.starts)
+        found = find_unwritten_read(self.operations, self.starts)
         self._unwritten_read_at = found.ended if found else NEVER
-        return Linearizations(until(self.operations, self._unwritten_read_at - 1))
+        return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
     def _find_first_violation(self, certain: int) -> int:
         """Return the position that ends the shortest non-linearizable prefix.
@@ -230,20 +230,20 @@ class KeyTrial:
         reach = 1  # the position is usually close, so search exponentially before bisecting
         while reach < len(places) and explained(reach):
             reach = 2 * reach + 1
-        return places[shortest_unexplained(min(reach, len(places)), explained) - 1]
+        return places[find_shortest_failing_prefix(min(reach, len(places)), explained) - 1]
 
     def _first_violation_near(self, certain: int, places: Sequence[int]) -> int:
         """Return the first of `places` at which an excerpt around `certain` proves a violation, or 0."""
         at = bisect_left(self.operations, certain, key=lambda o: o.begun)
-        near, skipped = without_older_operations(self.operations[: at + _PLACES_MAX], at)
+        near, skipped = drop_older_operations(self.operations[: at + _PLACES_MAX], at)
         starts = None if skipped else self.starts
-        checker = BudgetedJudge(self.grows)
+        checker = BudgetedChecker(self.grows)
         for place in places:
-            known = until(near, place)
+            known = history_prefix(near, place)
             last = next((n for n, o in enumerate(known) if o.ended == place), -1)
-            if not self.grows and last >= 0 and overlooked_write_proof(known, last, starts):
+            if not self.grows and last >= 0 and prove_stale_read(known, last, starts):
                 return place
-            if checker.explained(excerpt(known, len(known) - _EXCERPT, starts)) is False:
+            if checker.is_linearizable(build_excerpt(known, len(known) - _EXCERPT, starts)) is False:
                 return place
         return 0
 
@@ -251,15 +251,15 @@ class KeyTrial:
 def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts: Sequence[State]) -> bool | None:
     """Return whether the history up to position `place` is linearizable, or None if a limit was reached."""
     try:
-        orders = Linearizations(until(operations, place))
-    except TooHard:
+        orders = LinearizationGraph(history_prefix(operations, place))
+    except SearchLimitExceeded:
         return None
     return LinearizationSearch(orders, starts[0], starts[1:]).advance(_PREFIX_STEPS)
 
 
-def judge(
+def check_history(
     operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None
-) -> Judgement:
+) -> HistoryResult:
     """Check every key of a history for linearizability.
 
     Args:
@@ -270,7 +270,7 @@ def judge(
     Raises:
         Malformed: A value does not fit the model, or is spelled in two ways.
     """
-    refuse_mixed_spellings(operations.by_key)
+    reject_mixed_spellings(operations.by_key)
     key_checks = [
         _build_key_checker(key, own, operations.model, None if key in operations.emptied else initial)
         for key, own in operations.by_key.items()
@@ -305,39 +305,39 @@ def judge(
         verdict = UNKNOWN
     else:
         verdict = LINEARIZABLE
-    return Judgement(verdict, findings, undecided, spent, first_values)
+    return HistoryResult(verdict, findings, undecided, spent, first_values)
 
 
-def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyTrial:
-    grows = prepare(operations, model)
+def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyChecker:
+    grows = normalize_values(operations, model)
     if initial != UNSTATED:
-        return KeyTrial(key, operations, grows, (normalized_first_value(initial, operations, model),))
+        return KeyChecker(key, operations, grows, (normalize_initial_value(initial, operations, model),))
     try:
-        return KeyTrial(key, operations, grows, first_values(operations))
-    except TooHard as hard:
-        key_check = KeyTrial(key, operations, grows)
+        return KeyChecker(key, operations, grows, infer_initial_values(operations))
+    except SearchLimitExceeded as hard:
+        key_check = KeyChecker(key, operations, grows)
         key_check.why_unproven = str(hard)
         return key_check
 
 
 def _run_round_robin(
-    key_checks: list[KeyTrial], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
+    key_checks: list[KeyChecker], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
 ) -> int:
     """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
     waiting = deque(key_check for key_check in key_checks if not key_check.state)
     spent = 0
-    operations_judged = sum(key_check.operations_judged for key_check in key_checks if key_check.state)
+    operations_judged = sum(key_check.operations_checked for key_check in key_checks if key_check.state)
     limit = steps_max + _EASY_STEPS * sum(len(key_check.operations) for key_check in key_checks)
     while waiting:
         key_check = waiting.popleft()
         before = key_check.steps
-        checked_before = key_check.operations_judged
+        checked_before = key_check.operations_checked
         if key_check.searched and decided():
             key_check.give_up("search stopped after a violation was found on another key")
             continue
-        key_check.hear(TURN_STEPS)
+        key_check.advance(SLICE_STEPS)
         spent += key_check.steps - before if key_check.patient else 0
-        operations_judged += key_check.operations_judged - checked_before
+        operations_judged += key_check.operations_checked - checked_before
         if tell is not None:
             tell(operations_judged, spent)
         if not key_check.state and key_check.patient and spent >= limit:
@@ -347,5 +347,5 @@ def _run_round_robin(
     return sum(key_check.steps for key_check in key_checks)
 
 
-def _violating_operation(key_check: KeyTrial) -> Operation:
+def _violating_operation(key_check: KeyChecker) -> Operation:
     return next(o for o in key_check.operations if o.ended == key_check.place)

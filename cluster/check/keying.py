@@ -21,7 +21,7 @@ from cluster.check.formats.edn import edn_text
 from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
-class Keying(msgspec.Struct, frozen=True):
+class KeyLayout(msgspec.Struct, frozen=True):
     """The key layout of a history. At most one attribute is nonzero.
 
     Attributes:
@@ -32,7 +32,7 @@ class Keying(msgspec.Struct, frozen=True):
     named: int = 0
     paired: int = 0
 
-    def begun(self, entry: HistoryEntry) -> tuple[Any, Any]:
+    def split_invocation(self, entry: HistoryEntry) -> tuple[Any, Any]:
         """Return the key and the value of an invocation. Raise `Malformed`."""
         if not self.paired:
             if self.named and entry.key is None:
@@ -40,7 +40,7 @@ class Keying(msgspec.Struct, frozen=True):
             return entry.key, entry.value
         return _key_and_value(entry) or self._refuse_unpaired(entry)
 
-    def answered(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
+    def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
         """Return the key (None if not repeated) and the value of an `ok` completion. Raise `Malformed`."""
         parts = _key_and_value(entry) if self.paired else None
         if parts is None and self.paired and f == "read" and type(entry.value) is tuple:
@@ -54,7 +54,7 @@ class Keying(msgspec.Struct, frozen=True):
         )
 
 
-def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> Keying:
+def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> KeyLayout:
     """Detect the key layout from the invocations. `operation_kinds` maps operation names to model functions."""
     named = paired = certain = 0
     every = True
@@ -75,8 +75,8 @@ def keying(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) 
         if len(value) == 3 or (value[1] is None and operation_kinds[entry.f] == "read"):
             certain = certain or entry.line
     if certain or (every and paired):
-        return Keying(paired=certain or paired)
-    return Keying(named=named)
+        return KeyLayout(paired=certain or paired)
+    return KeyLayout(named=named)
 
 
 def is_key_value_pair(value: tuple[Any, ...], f: str) -> bool:

@@ -16,17 +16,17 @@ from collections import deque
 from collections.abc import Iterable
 
 from cluster.check.bounds import Bounds
-from cluster.check.burst import Happening, can_explain_burst, first_inexplicable
+from cluster.check.burst import HistoryEvent, find_first_violation, is_burst_linearizable
 from cluster.check.configuration import Value
 from cluster.check.register import Configurations, Op
-from cluster.check.search import Effort, TooHard
+from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.check.violation import OK, UNKNOWN, VIOLATED, Violation
 from cluster.core.errors import ProtocolError
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.violations import ViolationDetail
 
-LIGHT = "linearizable"
+CHECK_NAME = "linearizable"
 WITNESS_OPS_MAX = 64
 VIOLATIONS_MAX = 16
 
@@ -42,10 +42,10 @@ class KeyHistory:
     def __init__(self, key: str, bounds: Bounds, state: Value = None) -> None:
         self.key = key
         self.bounds = bounds
-        self.effort = Effort()
+        self.effort = StepCounter()
         self.space = Configurations(state, self.effort, bounds.thrifty)
         self.open: dict[int, Op] = {}  # process -> its operation
-        self.waiting: deque[Happening] = deque()
+        self.waiting: deque[HistoryEvent] = deque()
         self.burst = False  # too concurrent to track all configurations: buffer records, then search (see `burst`)
         self.retry_at = 0  # buffer length at which to search the burst again
         self.journal: deque[Op] = deque(maxlen=WITNESS_OPS_MAX)  # operations since the value was last certain
@@ -91,7 +91,7 @@ class KeyHistory:
         self.waiting.append((line.kind, op))
         return self.advance(line.at_us)
 
-    def take(self, kind: str, op: Op) -> Violation | None:
+    def check_event(self, kind: str, op: Op) -> Violation | None:
         """Check one event without buffering. The `outcome`, `value` and `returned_us` of `op` must already be set."""
         if kind == "invoke":
             self.open[op.process] = op
@@ -102,7 +102,7 @@ class KeyHistory:
                 if kind == "ok":
                     return None if self.space.ok(op) else self._record_violation(op)
                 return None if self._apply_event(kind, op) else self._record_violation(op)
-            except TooHard:
+            except SearchLimitExceeded:
                 self.burst = True
         self.waiting.append((kind, op))
         return self._advance_burst(final=False)
@@ -133,7 +133,7 @@ class KeyHistory:
                 continue
             try:
                 explained = self._apply_event(kind, op)
-            except TooHard:
+            except SearchLimitExceeded:
                 self.burst = True
                 return self._advance_burst(final)
             waiting.popleft()
@@ -186,11 +186,11 @@ class KeyHistory:
         pending = list(self.space.pending)
         events = list(self.waiting)
         try:
-            if can_explain_burst(starts, pending, events, self.effort):
+            if is_burst_linearizable(starts, pending, events, self.effort):
                 self._after_burst(final)
                 return None
-            at = first_inexplicable(starts, pending, events, self.effort)
-        except TooHard as hard:
+            at = find_first_violation(starts, pending, events, self.effort)
+        except SearchLimitExceeded as hard:
             self.give_up(f"{self.key}: {hard}")
             return None
         for kind, op in events[: at + 1]:
@@ -239,7 +239,7 @@ class KeyHistory:
         self.violated_us = op.returned_us
         values = (op.expect, op.value) if op.f == "cas" else (op.value,)
         detail = ViolationDetail((op.node,) if op.node else (), self.key, values, op.f, op.process)
-        violation = Violation(LIGHT, op.returned_us, evidence, witness, self.key, detail)
+        violation = Violation(CHECK_NAME, op.returned_us, evidence, witness, self.key, detail)
         self._release_memory()
         return violation
 

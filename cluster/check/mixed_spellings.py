@@ -16,7 +16,7 @@ from contextlib import suppress
 from decimal import Decimal, InvalidOperation
 from unicodedata import normalize
 
-from cluster.check.formats.edn import UNSEEN
+from cluster.check.formats.edn import INVISIBLE_CHARS
 from cluster.check.formats.entry import Malformed
 from cluster.check.operations import Operation
 
@@ -27,7 +27,7 @@ _NUMBER = re.compile(r"[+-]?[0-9][0-9A-Fa-fx_.,'’ ]*")
 _THOUSANDS = re.compile(r"(?<=[0-9])[_.,'’ ](?=(?:[0-9]{3})+(?![0-9]))")
 
 
-def refuse_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
+def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
     """Raise `Malformed`, naming both lines, if a key or value is spelled in two ways."""
     names: dict[str, Operation] = {}
     for key, operations in by_key.items():
@@ -69,7 +69,7 @@ def _visible_text(text: str) -> str:
     """Return the text without quotes, leading colons and invisible characters."""
     if text.isascii() and text.isalnum():
         return text
-    plain = normalize("NFC", UNSEEN.sub(lambda sign: " " if sign[0].isspace() else "", _unescaped(text)))
+    plain = normalize("NFC", INVISIBLE_CHARS.sub(lambda sign: " " if sign[0].isspace() else "", _unescaped(text)))
     return plain.replace('"', "").lstrip(":").strip()
 
 

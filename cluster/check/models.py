@@ -18,7 +18,7 @@ EMPTY = ('""', "[]")
 # Represents every state that no remaining operation can observe. It is not valid EDN, so it matches no value.
 UNSEEN = "\0"
 ALWAYS = 1 << 62
-SIGHTING_CHARS_MAX = 1_000_000
+OBSERVED_CHARS_MAX = 1_000_000
 
 
 class Impossible(Exception):
@@ -30,13 +30,13 @@ def step(state: State, f: str, value: State, expect: State) -> State:
     if f == "write":
         return value
     if f == "append":
-        return appended(state, value or "")
+        return apply_append(state, value or "")
     if state != (value if f == "read" else expect):
         raise Impossible
     return value
 
 
-def appended(state: State, piece: str) -> State:
+def apply_append(state: State, piece: str) -> State:
     """Return the state after appending `piece`, which is a quoted string or an element in brackets."""
     if piece in EMPTY or state == UNSEEN:
         return state
@@ -71,12 +71,12 @@ def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
     return True
 
 
-def last_sightings(pieces: Collection[str], observed: Mapping[str, int]) -> dict[str, int]:
+def find_last_observations(pieces: Collection[str], observed: Mapping[str, int]) -> dict[str, int]:
     """Map each piece to the highest index of an observation that contains it, or to -1.
 
     Texts are in `quoted_content` form. If there is too much text to scan, every piece maps to `ALWAYS`.
     """
-    if sum(map(len, observed)) > SIGHTING_CHARS_MAX:
+    if sum(map(len, observed)) > OBSERVED_CHARS_MAX:
         return dict.fromkeys(pieces, ALWAYS)
     found = dict.fromkeys(pieces, -1)
     lengths = sorted({len(piece) for piece in pieces})
@@ -89,7 +89,7 @@ def last_sightings(pieces: Collection[str], observed: Mapping[str, int]) -> dict
     return found
 
 
-def prepare(operations: Iterable[Operation], model: str) -> bool:
+def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     """Normalize one key's values in place and return whether the key has appends. Raise `Malformed`.
 
     In the kv model, a read of "" means absent unless some operation wrote "".

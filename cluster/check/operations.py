@@ -21,8 +21,8 @@ import msgspec
 
 from cluster.check.formats.edn import edn_text
 from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, name_of
-from cluster.check.formats.order import follows_plainly, sorted_entries
-from cluster.check.keying import Keying, is_key_value_pair, keying
+from cluster.check.formats.order import is_in_order, sort_entries
+from cluster.check.keying import KeyLayout, detect_key_layout, is_key_value_pair
 
 NEVER = 1 << 62
 # Operation name in a history -> model function. `delete` is a write of absent.
@@ -80,7 +80,7 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         return f"{self.said} {expected}{self.value} [{self.begun}, {self.ended}] {self.outcome}"
 
 
-def until(operations: Iterable[Operation], place: int) -> list[Operation]:
+def history_prefix(operations: Iterable[Operation], place: int) -> list[Operation]:
     """Return the prefix of the history up to position `place`."""
     return [operation.until(place) for operation in operations if operation.begun <= place]
 
@@ -102,9 +102,7 @@ class Operations(msgspec.Struct, frozen=True):
     emptied: frozenset[str] = frozenset()  # keys that follow a reset and therefore start absent
 
 
-def operations_of_entries(
-    entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None
-) -> Operations:
+def build_operations(entries: Iterable[HistoryEntry], model: str = "", passed: SkipReasons | None = None) -> Operations:
     """Sort the entries and pair them into operations. Raise `Malformed`.
 
     An empty `model` selects the smallest model that supports all operations. `passed` counts what the parser skipped.
@@ -112,8 +110,8 @@ def operations_of_entries(
     """
     remaining = list(entries)
     model = _model_of(remaining, model)
-    remaining = sorted_entries(remaining)
-    builder = _OperationBuilder(model, keying(remaining, KV), SkipReasons() if passed is None else passed)
+    remaining = sort_entries(remaining)
+    builder = _OperationBuilder(model, detect_key_layout(remaining, KV), SkipReasons() if passed is None else passed)
     remaining.reverse()
     while remaining:
         entry = remaining.pop()
@@ -124,19 +122,19 @@ def operations_of_entries(
     return builder.finished(model)
 
 
-def operations_in_order(entries: Iterable[HistoryEntry], model: str, passed: SkipReasons) -> Operations | None:
+def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, passed: SkipReasons) -> Operations | None:
     """Build the operations in a single streaming pass.
 
     Return None if the history needs `build_operations`: it may need sorting or key layout detection, or is malformed.
     """
     known = MODELS[model or "kv"]
-    builder = _OperationBuilder(model or "kv", Keying(), passed)
+    builder = _OperationBuilder(model or "kv", KeyLayout(), passed)
     fs: set[str] = set()
     before: HistoryEntry | None = None
     named = 0  # the first line whose record names a key
     try:
         for entry in entries:
-            if before is not None and not follows_plainly(before, entry):
+            if before is not None and not is_in_order(before, entry):
                 return None
             before = entry
             if entry.process is None:
@@ -150,7 +148,7 @@ def operations_in_order(entries: Iterable[HistoryEntry], model: str, passed: Ski
             if entry.kind == "invoke":
                 if builder.count == 0 and entry.key is not None:
                     named = entry.line
-                    builder.keying = Keying(named=named)
+                    builder.keying = KeyLayout(named=named)
                 if (entry.key is None) == bool(named) or (
                     type(entry.value) is tuple and is_key_value_pair(entry.value, known[entry.f])
                 ):
@@ -180,7 +178,7 @@ def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
 
 
 class _OperationBuilder:
-    def __init__(self, model: str, keying: Keying, passed: SkipReasons) -> None:
+    def __init__(self, model: str, keying: KeyLayout, passed: SkipReasons) -> None:
         self._known = MODELS[model]
         self.keying = keying
         self._open_operations: dict[str, Operation] = {}
@@ -229,7 +227,7 @@ class _OperationBuilder:
                 entry.line,
                 f"{entry.f} of {edn_text(entry.value)[:40]} is a transaction: only single-key operations are supported",
             )
-        key, value = self.keying.begun(entry)
+        key, value = self.keying.split_invocation(entry)
         operation = Operation(
             number=self.count,
             begun=self._place,
@@ -272,7 +270,7 @@ class _OperationBuilder:
             self._record_result(operation, entry)
 
     def _record_result(self, operation: Operation, entry: HistoryEntry) -> None:
-        key, value = self.keying.answered(entry, operation.f)
+        key, value = self.keying.split_completion(entry, operation.f)
         if operation.f == "read" and isinstance(value, MissingValue):
             raise Malformed(entry.line, f"{entry.f} returned ok without a value{_misnamed_value_hint(value)}")
         # The result of a mutation is read as `[key value]` only if it repeats the requested value.

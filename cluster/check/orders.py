@@ -21,9 +21,9 @@ from bisect import bisect_left
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from cluster.check.models import UNSEEN, Impossible, State, last_sightings, may_become, quoted_content, step
+from cluster.check.models import UNSEEN, Impossible, State, find_last_observations, may_become, quoted_content, step
 from cluster.check.operations import NEVER, Operation
-from cluster.check.search import Search, TooHard
+from cluster.check.search import Search, SearchLimitExceeded
 
 Node = tuple[State, int, int, int]
 
@@ -38,7 +38,7 @@ PARTS_PER_STEP = 50
 _SLICE_STEPS = 50
 
 
-class Linearizations:
+class LinearizationGraph:
     """The state graph of one key. The constructor raises `SearchLimitExceeded` if too many operations overlap.
 
     Attributes:
@@ -91,7 +91,9 @@ class Linearizations:
         """Return, for each successful operation, the index of the last operation that may observe its effect."""
         if not any(o.f == "write" for o in self.returned):
             return [NEVER] * len(self.returned)  # without writes, no effect is overwritten
-        pieces = last_sightings({quoted_content(o.value) for o in self.returned if o.f == "append"}, self._observed)
+        pieces = find_last_observations(
+            {quoted_content(o.value) for o in self.returned if o.f == "append"}, self._observed
+        )
         observers = []
         for operation in self.returned:
             if operation.f == "append":
@@ -123,7 +125,7 @@ class Linearizations:
                 unknowns += 1
             listed += len(open_)
             if listed > OVERLAPS_MAX:
-                raise TooHard("too many operations overlap")
+                raise SearchLimitExceeded("too many operations overlap")
             self._reads.append([n for n in open_ if self.returned[n].f == "read"])
             self._changes.append(sorted(n for n in open_ if self.returned[n].f != "read"))
             self._unknowns_begun.append(unknowns)
@@ -135,7 +137,7 @@ class Linearizations:
 
     # ---- state graph ------------------------------------------------------------------------------------------------
 
-    def settled(self, node: Node) -> Node:
+    def normalize(self, node: Node) -> Node:
         """Linearize the eligible reads of the current state, advance `first`, and merge an unobservable state."""
         state, first, ahead, spent = node
         while first < len(self.returned):
@@ -153,10 +155,10 @@ class Linearizations:
             state = UNSEEN
         return state, first, ahead, spent
 
-    def complete(self, node: Node) -> bool:
+    def is_complete(self, node: Node) -> bool:
         return node[1] == len(self.returned)
 
-    def branches(self, node: Node) -> list[Node]:
+    def successors(self, node: Node) -> list[Node]:
         state, first, ahead, spent = node
         goal = self._next_observation(first, ahead)
         hidden = sum(1 << (number - first) for number in self._changes[first] if self._observable_until[number] < first)
@@ -278,7 +280,7 @@ def may_contribute_to(operation: Operation, wanted: str) -> bool:
     return operation.f != "read" and wanted.startswith(quoted_content(operation.value))
 
 
-class ReachableStates(Linearizations):
+class ReachableStates(LinearizationGraph):
     """An exhaustive traversal that collects every reachable state in `states`, and the final states in `last`."""
 
     def __init__(self, operations: Sequence[Operation]) -> None:
@@ -294,10 +296,10 @@ class ReachableStates(Linearizations):
         """Treat every write as observable, so that all their orders are explored."""
         return [NEVER] * len(self.returned)
 
-    def complete(self, node: Node) -> bool:
+    def is_complete(self, node: Node) -> bool:
         """Record the state, and return False so that the search continues."""
         self.states[node[0]] = None
-        if super().complete(node):
+        if super().is_complete(node):
             self.last[node[0]] = None
         return False
 
@@ -305,7 +307,7 @@ class ReachableStates(Linearizations):
 class LinearizationSearch:
     """A resumable search from the initial value `start` or one of `others`. `steps` includes the look-ahead cost."""
 
-    def __init__(self, orders: Linearizations, start: State = None, others: Sequence[State] = ()) -> None:
+    def __init__(self, orders: LinearizationGraph, start: State = None, others: Sequence[State] = ()) -> None:
         self._orders = orders
         self.start = start
         self._search = Search[Node](orders, [(state, 0, 0, 0) for state in (*others, start)])

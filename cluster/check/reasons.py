@@ -39,7 +39,7 @@ class Reason(msgspec.Struct, frozen=True):
         return self.operation if self.kind == FAILED else None
 
 
-def reason_of(finding: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
+def find_reason(finding: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
     """Return the cause of a violation, or None. `operations` is the key's whole history, and `shown` the proof."""
     culprit = finding.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):

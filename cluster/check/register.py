@@ -30,12 +30,12 @@ from cluster.check.configuration import (
     Configs,
     DominanceMasks,
     Value,
-    bits_of,
+    canonicalize,
     is_dominated,
-    lowest_first,
+    split_bits,
     without_operation,
 )
-from cluster.check.search import Effort, TooHard
+from cluster.check.search import SearchLimitExceeded, StepCounter
 from cluster.core.types import Micros
 
 PENDING_MAX = 1_024
@@ -79,8 +79,8 @@ class Configurations:
         *("configs", "partial"),
     )
 
-    def __init__(self, state: Value = None, effort: Effort | None = None, thrifty: bool = False) -> None:
-        self._effort = effort or Effort()
+    def __init__(self, state: Value = None, effort: StepCounter | None = None, thrifty: bool = False) -> None:
+        self._effort = effort or StepCounter()
         self._thrifty = thrifty
         self.partial = False
         self.configs: Configs = {(state, 0, 0): None}
@@ -127,7 +127,7 @@ class Configurations:
     def invoke(self, op: Op) -> None:
         """Add a pending operation. A read must already carry the value that it will return."""
         if len(self._ops) >= PENDING_MAX:
-            raise TooHard(f"more than {PENDING_MAX} operations pending")
+            raise SearchLimitExceeded(f"more than {PENDING_MAX} operations pending")
         masks = self._masks
         f = op.f
         used = masks["read"] | masks["write"] | masks["cas"]
@@ -187,7 +187,7 @@ class Configurations:
                 kinds = self._unknown_from.setdefault(op.expect, {})
                 equals = kinds[op.value] = kinds.get(op.value, 0) | op.bit
             if equals != op.bit:
-                self.configs = {lowest_first(config, equals): None for config in self.configs}
+                self.configs = {canonicalize(config, equals): None for config in self.configs}
             self._forget_spent_unknowns(equals)
             self.configs = self._pruned(self.configs)
 
@@ -209,7 +209,7 @@ class Configurations:
         spent = equals
         for _, done, _ in self.configs:
             spent &= done
-        for bit in bits_of(spent):
+        for bit in split_bits(spent):
             self._forget(self._ops[bit])
         left = equals & ~spent
         if self._thrifty and left.bit_count() > THRIFTY_UNKNOWNS:
@@ -246,7 +246,7 @@ class Configurations:
         unknowns = hidden & self._info
         # Identical indeterminate writes are interchangeable.
         choices = (hidden & ~self._info) | (unknowns & -unknowns)
-        return [without_operation(self._hide_write(config, bit, op.value), op.bit) for bit in bits_of(choices)]
+        return [without_operation(self._hide_write(config, bit, op.value), op.bit) for bit in split_bits(choices)]
 
     def _hide_write(self, config: Config, bit: int, value: Value) -> Config:
         state, done, maybe_hidden = config
@@ -294,7 +294,7 @@ class Configurations:
                     queue.append(after)
             self._effort.steps += 1
             if len(seen) > steps_max:
-                raise TooHard(f"one operation needs more than {steps_max} search steps")
+                raise SearchLimitExceeded(f"one operation needs more than {steps_max} search steps")
         return found
 
     def _configurations_without_cas(self, starts: list[Config], goal: Op, steps_max: int) -> Configs:
@@ -309,11 +309,11 @@ class Configurations:
         for _, done, _ in starts:
             left = writes & ~done
             unknowns = left & self._info
-            for write in bits_of((left & ~self._info) | (unknowns & -unknowns)):
+            for write in split_bits((left & ~self._info) | (unknowns & -unknowns)):
                 after = (done | write | reads) & ~bit
                 found[value, after, pending & ~after] = None
             if len(found) > steps_max:
-                raise TooHard(f"one operation needs more than {steps_max} search steps")
+                raise SearchLimitExceeded(f"one operation needs more than {steps_max} search steps")
         return found
 
     def _is_dominated_by_reached(self, config: Config, reached: dict[Value, list[DominanceMasks]]) -> bool:
@@ -337,13 +337,13 @@ class Configurations:
         """Yield the configurations after one CAS from `swaps`, or after one write that enables a CAS or the goal."""
         state, done, _ = config
         left = swaps & ~done
-        for bit in bits_of(self._cas_from.get(state, 0) & left & ~self._info):
+        for bit in split_bits(self._cas_from.get(state, 0) & left & ~self._info):
             yield self._swap(config, self._ops[bit])
         for equals in self._unknown_from.get(state, {}).values():
             if unknowns := equals & left:
                 yield self._swap(config, self._ops[unknowns & -unknowns])
         wanted = dict.fromkeys(target)
-        for bit in bits_of(left & ~self._info):
+        for bit in split_bits(left & ~self._info):
             wanted[self._ops[bit].expect] = None
         if left & self._info:
             wanted |= dict.fromkeys(
@@ -352,7 +352,7 @@ class Configurations:
         for value in wanted:
             writes = self._writes_of.get(value, 0) & ~done & ~goal_bit
             unknowns = writes & self._info
-            for bit in bits_of((writes & ~self._info) | (unknowns & -unknowns)):
+            for bit in split_bits((writes & ~self._info) | (unknowns & -unknowns)):
                 yield self._write(config, bit, value)
 
     def _useful_swaps(self, goal: Op) -> int:
@@ -365,7 +365,9 @@ class Configurations:
         if not unknown:
             return useful
         wanted = (
-            set(self._values_that_help(goal)) | set(self._reads_of) | {self._ops[bit].expect for bit in bits_of(useful)}
+            set(self._values_that_help(goal))
+            | set(self._reads_of)
+            | {self._ops[bit].expect for bit in split_bits(useful)}
         )
         growing = True
         while growing:
@@ -398,7 +400,7 @@ class Configurations:
                 others.append(self._dominance_masks(config))
                 kept.append(config)
                 if len(kept) > configs_max:
-                    raise TooHard(f"more than {configs_max} configurations")
+                    raise SearchLimitExceeded(f"more than {configs_max} configurations")
         return dict.fromkeys(
             kept if len(kept) <= THRIFTY_CONFIGS or not self._thrifty else self._with_fewest_unknowns(kept)
         )

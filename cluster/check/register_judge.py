@@ -24,7 +24,7 @@ _BOUNDS_OF_FINISHED_HISTORY = Bounds(lost_read_us=NEVER, waiting=1_000, thrifty=
 _TURN_STEPS = 10_000
 
 
-class RegisterJudge:
+class RegisterChecker:
     """The resumable check of one register. Call `advance` until `state` is set.
 
     Attributes:
@@ -61,7 +61,7 @@ class RegisterJudge:
     def explaining(self) -> tuple[State, ...]:
         return tuple(start for run in self._runs for start in run.starts)
 
-    def hear(self, steps: int) -> None:
+    def advance(self, steps: int) -> None:
         """Continue for about `steps` search steps or history records, whichever comes first."""
         limit = self.steps + steps
         if len(self._runs) == 1:
@@ -74,9 +74,9 @@ class RegisterJudge:
             if self.state or self.steps >= limit:
                 return
 
-    def judge_all(self) -> None:
+    def run_to_completion(self) -> None:
         while not self.state:
-            self.hear(_TURN_STEPS)
+            self.advance(_TURN_STEPS)
 
     def _advance_single_run(self, steps: int) -> int:
         """Fast path for the usual case of one run. Return the unused steps if the history is exhausted, else 0."""
@@ -92,11 +92,11 @@ class RegisterJudge:
             steps -= 1
             operation = returns[returned]
             if begun < len(begins) and begins[begun].begun < operation.told:
-                history.take("invoke", _to_register_op(begins[begun]))
+                history.check_event("invoke", _to_register_op(begins[begun]))
                 begun += 1
                 continue
             returned += 1
-            history.take(operation.outcome, open_[operation.number])
+            history.check_event(operation.outcome, open_[operation.number])
             if operation.told in self._irrelevant_after:
                 self._forget_operations(self._irrelevant_after.pop(operation.told))
             if history.state != OK:
@@ -114,11 +114,11 @@ class RegisterJudge:
             operation = self._invocations[self.begun]
             self.begun += 1
             for run in self._runs:
-                run.history.take("invoke", _to_register_op(operation))
+                run.history.check_event("invoke", _to_register_op(operation))
         else:
             self.returned += 1
             for run in self._runs:
-                run.history.take(operation.outcome, run.history.open[operation.number])
+                run.history.check_event(operation.outcome, run.history.open[operation.number])
             if operation.told in self._irrelevant_after:
                 self._forget_operations(self._irrelevant_after.pop(operation.told))
         if len(self._runs) > 1:

@@ -16,11 +16,11 @@ from typing import Generic, Protocol, TypeVar
 Node = TypeVar("Node", bound=Hashable)
 
 
-class TooHard(Exception):
+class SearchLimitExceeded(Exception):
     """A search limit was reached. The caller must report the result as unknown."""
 
 
-class Effort:
+class StepCounter:
     """A machine-independent measure of work: nodes expanded plus configurations compared."""
 
     __slots__ = ("steps",)
@@ -32,13 +32,13 @@ class Effort:
 class StateGraph(Protocol[Node]):
     """The graph of partial linearizations that `Search` explores."""
 
-    def settled(self, node: Node) -> Node:
+    def normalize(self, node: Node) -> Node:
         """Return the node after applying every operation that needs no branching."""
 
-    def complete(self, node: Node) -> bool:
+    def is_complete(self, node: Node) -> bool:
         """Return whether every required operation is linearized."""
 
-    def branches(self, node: Node) -> list[Node]:
+    def successors(self, node: Node) -> list[Node]:
         """Return the successors of a node. The most promising one is last, so the search pops it first."""
 
 
@@ -65,17 +65,17 @@ class Search(Generic[Node]):
         while stack:
             if len(seen) >= limit:
                 return None
-            node = graph.settled(stack.pop())
-            if graph.complete(node):
+            node = graph.normalize(stack.pop())
+            if graph.is_complete(node):
                 return True
             if node in seen:
                 continue
             seen.add(node)
-            stack.extend(graph.branches(node))
+            stack.extend(graph.successors(node))
         return False
 
 
-def shortest_unexplained(length: int, explained: Callable[[int], bool]) -> int:
+def find_shortest_failing_prefix(length: int, explained: Callable[[int], bool]) -> int:
     """Return the length of the shortest prefix for which `explained` is false. It must be false for `length`.
 
     Bisection works because every extension of a non-linearizable prefix is non-linearizable.

@@ -10,7 +10,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from cluster.check.models import SIGHTING_CHARS_MAX, State, quoted_content
+from cluster.check.models import OBSERVED_CHARS_MAX, State, quoted_content
 from cluster.check.operations import Operation
 
 Form = Callable[[State], str]
@@ -56,13 +56,13 @@ class _WrittenValues:
         return True
 
 
-def first_read_of_unwritten(operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> Operation | None:
+def find_unwritten_read(operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> Operation | None:
     """Return the first completed operation that observed an unwritten value. `starts` are the initial values."""
     form = quoted_content if any(o.f == "append" for o in operations) else _whole
     made = _WrittenValues(sorted(operations, key=lambda o: o.begun), starts, form)
     seeing = sorted((o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.ended)
     texts = [form(o.value if o.f == "read" else o.expect) for o in seeing]
-    if sum(map(len, texts)) > SIGHTING_CHARS_MAX:
+    if sum(map(len, texts)) > OBSERVED_CHARS_MAX:
         return None
     return next((o for o, text in zip(seeing, texts, strict=True) if not made.can_have_arisen(text, o.ended)), None)
 

@@ -41,7 +41,7 @@ class Violation(msgspec.Struct, frozen=True):
     observations: tuple[Observation, ...] = ()
 
 
-class Light(NamedTuple):
+class CheckStatus(NamedTuple):
     """The current status of one property. `state` is "ok", "violated" or "unknown"; `checked` counts records."""
 
     state: str

@@ -16,19 +16,19 @@ from copy import copy
 import msgspec
 
 from cluster.check.excerpt import (
-    BudgetedJudge,
+    BudgetedChecker,
     Excerpt,
-    excerpt,
+    build_excerpt,
+    drop_older_operations,
+    drop_unobserved,
     observed_value,
-    overlooked_write_proof,
-    without_older_operations,
-    without_unneeded,
+    prove_stale_read,
 )
 from cluster.check.judge import KeyViolation
 from cluster.check.models import State
-from cluster.check.operations import NEVER, Operation, until
-from cluster.check.reasons import INITIAL, Reason, reason_of
-from cluster.check.search import TooHard
+from cluster.check.operations import NEVER, Operation, history_prefix
+from cluster.check.reasons import INITIAL, Reason, find_reason
+from cluster.check.search import SearchLimitExceeded
 
 COULD_SEE_MAX = 8
 _EARLIER_SHOWN = 8
@@ -37,7 +37,7 @@ _EXCERPT_SIZES = (16, 64, 256, 1_024, 4_096, 16_384)
 _SURROUNDING_OPERATIONS = 48
 
 
-class Shown(msgspec.Struct, frozen=True, kw_only=True):
+class WitnessOperation(msgspec.Struct, frozen=True, kw_only=True):
     """One operation of a witness, as of the violation.
 
     Attributes:
@@ -69,26 +69,26 @@ class Witness(msgspec.Struct, frozen=True):
     key: str
     before: State
     left_out: int
-    shown: tuple[Shown, ...]
+    shown: tuple[WitnessOperation, ...]
     reason: Reason | None = None
     proven: bool = True
 
 
-def witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
+def build_witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
     """Build the witness of a violation from all operations on its key."""
-    known = until(operations, finding.place)
+    known = history_prefix(operations, finding.place)
     culprit = finding.operation
     kept = _find_proof(finding, known, culprit)
     numbers = {o.number for o in kept or _last_operations(known, culprit)} | {culprit.number}
-    reason = reason_of(finding, operations, [o for o in known if o.number in numbers])
+    reason = find_reason(finding, operations, [o for o in known if o.number in numbers])
     if reason is not None and reason.failed is not None:
         numbers.add(reason.failed.number)
-    near, skipped = without_older_operations(known, next(place for place, o in enumerate(known) if o.number in numbers))
+    near, skipped = drop_older_operations(known, next(place for place, o in enumerate(known) if o.number in numbers))
     places = [place for place, o in enumerate(near) if o.number in numbers]
-    checker = BudgetedJudge(finding.grows)
+    checker = BudgetedChecker(finding.grows)
     try:
         before = _value_before(near, places[0], [near[place] for place in places], finding, checker)
-    except TooHard:
+    except SearchLimitExceeded:
         before = _last_seen(near[: places[0]])
     if reason is not None and reason.kind == INITIAL and reason.operation is not None:
         before = observed_value(reason.operation)
@@ -97,8 +97,8 @@ def witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
 
 
 def _witness_operation(
-    near: Sequence[Operation], at: int, culprit: bool, finding: KeyViolation, checker: BudgetedJudge
-) -> Shown:
+    near: Sequence[Operation], at: int, culprit: bool, finding: KeyViolation, checker: BudgetedChecker
+) -> WitnessOperation:
     operation = near[at]
     ended = None if operation.told == NEVER or operation.outcome == "info" else operation.told
     sees = operation.f in ("read", "cas") and operation.outcome == "ok"
@@ -107,12 +107,12 @@ def _witness_operation(
     if sees:
         try:
             could_see, more = _could_see(near, at, finding, checker)
-        except TooHard:
+        except SearchLimitExceeded:
             pass
     if culprit and could_see is not None and observed_value(operation) in could_see:
         could_see = None  # the excerpt is too short to rule out the observed value
         more = False
-    return Shown(
+    return WitnessOperation(
         operation=operation, begun=operation.begun, ended=ended, culprit=culprit, could_see=could_see, more=more
     )
 
@@ -124,13 +124,13 @@ def _find_proof(finding: KeyViolation, known: Sequence[Operation], culprit: Oper
     """Return a small non-linearizable set of operations, or None if the budget ran out."""
     at = next(place for place, o in enumerate(known) if o is culprit)
     if not finding.grows and culprit.outcome == "ok":
-        part = overlooked_write_proof(known, at, finding.starts)
+        part = prove_stale_read(known, at, finding.starts)
         if part is not None:
-            return _shrink_proof(part, culprit, BudgetedJudge(grows=False))
-    checker = BudgetedJudge(finding.grows)
+            return _shrink_proof(part, culprit, BudgetedChecker(grows=False))
+    checker = BudgetedChecker(finding.grows)
     for size in _EXCERPT_SIZES:
-        part = excerpt(known, at - size, finding.starts)
-        if checker.explained(part) is False:
+        part = build_excerpt(known, at - size, finding.starts)
+        if checker.is_linearizable(part) is False:
             return _shrink_proof(part, culprit, checker)
         if at <= size:
             break
@@ -143,16 +143,16 @@ def _last_operations(known: Sequence[Operation], culprit: Operation) -> list[Ope
     return [*earlier, culprit]
 
 
-def _shrink_proof(part: Excerpt, culprit: Operation, checker: BudgetedJudge) -> list[Operation]:
+def _shrink_proof(part: Excerpt, culprit: Operation, checker: BudgetedChecker) -> list[Operation]:
     """Shrink a proof by removing halves, then ever smaller chunks (Zeller's ddmin)."""
     kept = list(part.operations)
     piece = max(1, len(part.operations) // 2)
-    while checker.left > 0:
+    while checker.steps_left > 0:
         start = 0
         smaller = False
-        while start < len(kept) and checker.left > 0:
-            rest = without_unneeded(kept, kept[start : start + piece], culprit, checker.grows)
-            if len(rest) < len(kept) and checker.explained(Excerpt(tuple(rest), part.starts)) is False:
+        while start < len(kept) and checker.steps_left > 0:
+            rest = drop_unobserved(kept, kept[start : start + piece], culprit, checker.grows)
+            if len(rest) < len(kept) and checker.is_linearizable(Excerpt(tuple(rest), part.starts)) is False:
                 kept = rest
                 smaller = True
             else:
@@ -167,7 +167,7 @@ def _shrink_proof(part: Excerpt, culprit: Operation, checker: BudgetedJudge) -> 
 
 
 def _value_before(
-    near: Sequence[Operation], first: int, shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedJudge
+    near: Sequence[Operation], first: int, shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedChecker
 ) -> State:
     """Return a value that the key could hold before the witness, preferring one that the witness observes."""
     wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
@@ -175,8 +175,8 @@ def _value_before(
         return _initial_value([value for value in wanted if value in finding.starts], shown, finding, checker)
     begun = near[first].begun
     # Operations that failed later had no effect, even though they were still pending at this position.
-    earlier = until([o for o in near[:first] if o.outcome != "fail"], begun - 1)
-    part = excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, finding.starts)
+    earlier = history_prefix([o for o in near[:first] if o.outcome != "fail"], begun - 1)
+    part = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, finding.starts)
     probe = copy(near[first])
     probe.f = "read"
     probe.outcome = "ok"
@@ -185,15 +185,15 @@ def _value_before(
     others = [value for value in _candidates(part.operations, probe, part, checker) if value not in wanted]
     values = _observable_values((*wanted, *reversed(others)), part.operations, probe, part, checker)
     proof = tuple(o for o in shown if o.constrains)
-    return next((value for value in values if not checker.explained(Excerpt(proof, (value,)))), None)
+    return next((value for value in values if not checker.is_linearizable(Excerpt(proof, (value,)))), None)
 
 
 def _initial_value(
-    candidates: Sequence[State], shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedJudge
+    candidates: Sequence[State], shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedChecker
 ) -> State:
     """Choose the initial value to display, preferring one that is consistent with all operations but the culprit."""
     others = tuple(o for o in shown if o.constrains and o.number != finding.operation.number)
-    consistent = (value for value in candidates if checker.explained(Excerpt(others, (value,))))
+    consistent = (value for value in candidates if checker.is_linearizable(Excerpt(others, (value,))))
     return next(consistent, candidates[0] if candidates else finding.starts[0])
 
 
@@ -203,11 +203,11 @@ def _last_seen(earlier: Sequence[Operation]) -> State:
 
 
 def _could_see(
-    near: Sequence[Operation], at: int, finding: KeyViolation, checker: BudgetedJudge
+    near: Sequence[Operation], at: int, finding: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[State, ...], bool]:
     """Return the values that operation `at` could have observed, and whether the list is incomplete."""
     operation = near[at]
-    part = excerpt(until(near, operation.ended), at - _SURROUNDING_OPERATIONS, finding.starts)
+    part = build_excerpt(history_prefix(near, operation.ended), at - _SURROUNDING_OPERATIONS, finding.starts)
     others = [o for o in part.operations if o.number != operation.number]
     found = list(
         _observable_values(_candidates(others, operation, part, checker), others, copy(operation), part, checker)
@@ -216,7 +216,7 @@ def _could_see(
 
 
 def _observable_values(
-    values: Iterable[State], others: Sequence[Operation], probe: Operation, part: Excerpt, checker: BudgetedJudge
+    values: Iterable[State], others: Sequence[Operation], probe: Operation, part: Excerpt, checker: BudgetedChecker
 ) -> Iterator[State]:
     """Yield the `values` that `probe` could observe among `others`. Raise `SearchLimitExceeded` if undecided."""
     for value in values:
@@ -224,18 +224,18 @@ def _observable_values(
             probe.value = value
         else:
             probe.expect = value
-        answer = checker.explained(Excerpt((*others, probe), part.starts))
+        answer = checker.is_linearizable(Excerpt((*others, probe), part.starts))
         if answer is None:
-            raise TooHard
+            raise SearchLimitExceeded
         if answer:
             yield value
 
 
 def _candidates(
-    others: Sequence[Operation], operation: Operation, part: Excerpt, checker: BudgetedJudge
+    others: Sequence[Operation], operation: Operation, part: Excerpt, checker: BudgetedChecker
 ) -> Iterable[State]:
     if checker.grows:
-        return checker.values(Excerpt(tuple(others), part.starts))[0]
+        return checker.reachable_values(Excerpt(tuple(others), part.starts))[0]
     changes = [o for o in others if o.f != "read"]
     # A value is overwritten if its write completed before another mutation that completed before `operation` started.
     covered = max((o.begun for o in changes if o.outcome == "ok" and o.ended < operation.begun), default=-1)

@@ -22,7 +22,7 @@ from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
 
 # Speeds are in parts per million: 1,000,000 is real time and 0 is stopped.
-PARTS: Final = 1_000_000
+REAL_TIME_SPEED: Final = 1_000_000
 # The page consists of 8-byte words: the number of the newest entry, then a ring of entries. An entry is the machine
 # time at which it starts, the lab time at that moment, and the speed. The ring ensures that no reader sees an entry
 # while it is being written.
@@ -52,11 +52,11 @@ class LabClock:
             return true_us + ahead_us
         number = self._words[0]
         offset = _offset_of(number)
-        if self._words[offset + 2] == PARTS:
+        if self._words[offset + 2] == REAL_TIME_SPEED:
             self._at_full_speed = number, self._words[offset], self._words[offset + 1] - self._words[offset]
         return self._lab_time_at(offset, true_us)
 
-    def then(self, true_us: Micros) -> Micros:
+    def past_lab_time(self, true_us: Micros) -> Micros:
         """Convert a past machine time to lab time, as far back as the page's entries reach."""
         number = self._words[0]
         oldest = max(0, number - _ENTRIES + 2)  # the entry before this one may be being overwritten
@@ -64,17 +64,17 @@ class LabClock:
             number -= 1
         return self._lab_time_at(_offset_of(number), true_us)
 
-    def lasts_us(self, span_us: Micros) -> Micros:
+    def to_machine_duration_us(self, span_us: Micros) -> Micros:
         """Convert a lab duration to machine time. A stopped clock counts as real time, so waiters must check again."""
         if self._words[0] == self._at_full_speed[0]:
             return span_us
         speed = self._words[_offset_of(self._words[0]) + 2]
-        return span_us if speed in (0, PARTS) else -(-span_us * PARTS // speed)
+        return span_us if speed in (0, REAL_TIME_SPEED) else -(-span_us * REAL_TIME_SPEED // speed)
 
     def _lab_time_at(self, offset: int, true_us: Micros) -> Micros:
         # A reader that was stopped before it read the page passes a time earlier than the entry's start.
         passed_us = max(0, true_us - self._words[offset])
-        return self._words[offset + 1] + passed_us * self._words[offset + 2] // PARTS
+        return self._words[offset + 1] + passed_us * self._words[offset + 2] // REAL_TIME_SPEED
 
     async def sleep(self, span_us: Micros) -> None:
         """Sleep for `span_us` of lab time."""
@@ -94,10 +94,10 @@ class LabClock:
 
     def _wait_s(self, left_us: Micros) -> float:
         """Return the next wait, which is kept short because the pace may change or the lab may freeze."""
-        return min(self.lasts_us(left_us) / SECOND, _POLL_INTERVAL_S)
+        return min(self.to_machine_duration_us(left_us) / SECOND, _POLL_INTERVAL_S)
 
 
-class LabClockSetter(LabClock):
+class LabClockWriter(LabClock):
     """The supervisor's writable view of a page that `create_clock_page` has written."""
 
     def __init__(self, path: str = "") -> None:
@@ -105,7 +105,7 @@ class LabClockSetter(LabClock):
         if path:
             self._words = memoryview(_map_page(path, mmap.ACCESS_WRITE)).cast("q")
 
-    def run(self, speed: int, true_us: Micros) -> None:
+    def set_speed(self, speed: int, true_us: Micros) -> None:
         """Set the speed from `true_us` on, in parts per million. 0 stops the clock."""
         number = self._words[0] + 1
         lab_us = self.now(true_us)
@@ -116,7 +116,7 @@ class LabClockSetter(LabClock):
         self._words[0] = number
 
 
-def make(path: str) -> None:
+def create_clock_page(path: str) -> None:
     """Write the clock page of a new lab.
 
     Raises `OSError`. A full disk must fail here, because a later write through the mapping would kill the process.
@@ -128,7 +128,7 @@ def _first_page() -> bytearray:
     """Build a page on which lab time equals machine time."""
     page = bytearray(_BYTES)
     words = memoryview(page).cast("q")
-    words[3] = PARTS
+    words[3] = REAL_TIME_SPEED
     return page
 
 

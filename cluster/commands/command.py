@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.commands.quantities import write_duration
 from cluster.commands.roster import Pair, Roster, resolve
-from cluster.commands.targets import Targets, joined_with_commas
+from cluster.commands.targets import Targets, format_targets
 from cluster.core.types import Micros, NodeId, sorted_by_number
 
 
@@ -84,16 +84,16 @@ class NodeCommand(BaseCommand, frozen=True):
         return self.targets
 
     @property
-    def whom(self) -> str:
-        return joined_with_commas(self.targets)
+    def targets_text(self) -> str:
+        return format_targets(self.targets)
 
 
-def for_text(for_us: Micros) -> str:
+def duration_suffix(for_us: Micros) -> str:
     """Format the " for 3s" suffix of a fault, or return "" for 0, which means the default duration."""
     return f" for {write_duration(for_us)}" if for_us else ""
 
 
-def could_mean_something(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
+def check_resolvable(command: BaseCommand, nodes: Sequence[NodeId]) -> None:
     """Raise `UsageError` if the command could never resolve in a cluster of `nodes`, whichever of them leads."""
     known = tuple(sorted_by_number(nodes))
     command.resolved(Roster(nodes=known, voters=known, leader=known[0] if known else None))

@@ -10,18 +10,18 @@ import re
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.targets import ROLES
-from cluster.commands.toggles import toggles, values
+from cluster.commands.toggles import setting_sections, setting_values
 from cluster.commands.verbs import VERBS, verb_at
-from cluster.commands.words import LineEnds
+from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
 
-OFFERS_MAX = 30
+COMPLETIONS_MAX = 30
 _LAST_WORD = re.compile(r"[^\s,|>]*\Z")
 _REPEATED = re.compile(r"\s*every\s+\S+\s+(?:for\s+\S+\s+)?(?!for\b)")
 
 
 def complete(text: str, roster: Roster) -> list[str]:
-    """Return up to `OFFERS_MAX` completed lines that start with `text`, most useful first."""
+    """Return up to `COMPLETIONS_MAX` completed lines that start with `text`, most useful first."""
     if len(text) > 500:
         return []
     if repeated := _REPEATED.match(text):
@@ -42,7 +42,7 @@ def complete(text: str, roster: Roster) -> list[str]:
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
-    return [line for line in lines if _is_command_or_beginning(line)][:OFFERS_MAX]
+    return [line for line in lines if _is_command_or_beginning(line)][:COMPLETIONS_MAX]
 
 
 def _verbs_starting_with(prefix: str) -> list[str]:
@@ -61,7 +61,7 @@ def _is_command_or_beginning(line: str) -> bool:
     """Return whether `line` is a valid command or the prefix of one."""
     try:
         parse(f"{line} 3s" if line.endswith(" for") else line)
-    except LineEnds:
+    except IncompleteCommand:
         return not line.endswith(" for") or line.startswith("every")
     except UsageError:
         return False
@@ -90,5 +90,5 @@ def _next_words(slots: tuple[str, ...], words: list[str], roster: Roster) -> lis
 def _settings_or_values(words: list[str]) -> list[str]:
     """Return the candidates for the next word of `set`: setting names first, then the setting's values."""
     if len(words) == 1:
-        return sorted(toggles())
-    return list(values(words[1])) if words[1] in toggles() else []
+        return sorted(setting_sections())
+    return list(setting_values(words[1])) if words[1] in setting_sections() else []

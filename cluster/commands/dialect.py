@@ -10,10 +10,10 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from cluster.commands.spelling import chosen_of, named
+from cluster.commands.spelling import match_name, match_value
 from cluster.commands.targets import ROLES
-from cluster.commands.toggles import check_toggle
-from cluster.commands.words import Word, wrong
+from cluster.commands.toggles import validate_setting
+from cluster.commands.words import Word, invalid_word
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX
 
 _SPAN = re.compile(r"n([1-9][0-9]{0,2})-n?([1-9][0-9]{0,2})\Z")
@@ -72,11 +72,11 @@ LAB = Dialect(
     "a node, a role",
     "a node (n1, n2 …) or a role (leader, followers, rest …)",
     ROLES,
-    check_toggle,
+    validate_setting,
 )
 
 
-def of_run(
+def incident_dialect(
     processes: tuple[str, ...],
     settings: Mapping[str, tuple[str, ...]],
     failpoints: tuple[str, ...] = (),
@@ -85,12 +85,12 @@ def of_run(
     """Build the dialect of an incident run. `settings` maps each setting that can change at runtime to its values."""
 
     def check(toggle: Word, value: Word) -> tuple[str, str]:
-        name = named(toggle.text, settings)
+        name = match_name(toggle.text, settings)
         if name is None:
-            raise wrong(toggle, f"a live setting ({', '.join(settings) or 'there are none'})", settings)
-        chosen = chosen_of(value.text, settings[name])
+            raise invalid_word(toggle, f"a live setting ({', '.join(settings) or 'there are none'})", settings)
+        chosen = match_value(value.text, settings[name])
         if chosen is None:
-            raise wrong(value, f"a value of {name}: {', '.join(settings[name])}", settings[name])
+            raise invalid_word(value, f"a value of {name}: {', '.join(settings[name])}", settings[name])
         return name, chosen
 
     names = "|".join(map(re.escape, processes)) or r"(?!)"

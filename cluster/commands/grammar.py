@@ -10,12 +10,12 @@ from __future__ import annotations
 from typing import cast
 
 from cluster.commands.dialect import LAB, Dialect
-from cluster.commands.line_reader import LEASE_MAX_US, Line, wrong_amount
+from cluster.commands.line_reader import LEASE_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
 from cluster.commands.quantities import read_duration
-from cluster.commands.spelling import with_keyboard_signs, without_outer_quotes, without_quotes, without_stray_marks
+from cluster.commands.spelling import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
 from cluster.commands.verbs import BY_SPELLING, RUN_BY_NAME, VERBS
-from cluster.commands.words import ParseError, Word, did_you_mean, missing, split, words_put_together, wrong
+from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
 from cluster.core.types import Micros
 
 # Words that are too ambiguous to accept as aliases, with the command to suggest for each.
@@ -48,10 +48,10 @@ class UnknownVerb(ParseError):
 
 def parse(text: str, dialect: Dialect = LAB) -> Command:
     """Parse one command in the dialect of a lab or an incident run. Raises `UsageError`."""
-    text = without_stray_marks(without_outer_quotes(text))
+    text = strip_zero_width(strip_outer_quotes(text))
     words = _words(text, dialect)
     if not words:
-        raise missing(text, "a command such as 'pause leader 2s'")
+        raise incomplete_command(text, "a command such as 'pause leader 2s'")
     first, *rest = words
     name = _verb_name(first)
     if name in _VERBS_WITH_FREE_TEXT:
@@ -70,13 +70,13 @@ def parse(text: str, dialect: Dialect = LAB) -> Command:
 
 def _words(text: str, dialect: Dialect) -> list[Word]:
     """Normalize quotes and typographic characters, and split the line into words."""
-    normalized = without_quotes(with_keyboard_signs(text))
+    normalized = strip_quotes(normalize_characters(text))
     words = split(normalized)
     is_set = bool(words) and _verb_name(words[0]) == "set"
     if is_set:  # a value may contain `|` or `>`, and `set fencing=on` is accepted too
         words = split(normalized.replace("=", " ", 1), signs=False)
     # The verb is never merged with the next word, even in `rumor , he said`.
-    rest = words_put_together(normalized, words[1:], lambda word: bool(dialect.atoms(word)))
+    rest = merge_words(normalized, words[1:], lambda word: bool(dialect.atoms(word)))
     return [*words[:1], *(Word(">", word.column) if word.text == "->" and not is_set else word for word in rest)]
 
 
@@ -103,7 +103,7 @@ def _take_duration_at_end(line: Line) -> None:
             dash = line.text[word.column - 1 : word.column - 1 + len(word.text)]
             raise ParseError(word.column, f"{dash!r} is not valid in a command; in a script, comments start with '#'")
     if len(words) >= 1 and words[-1].key == "for":
-        raise missing(line.text, "a duration such as 3s")
+        raise incomplete_command(line.text, "a duration such as 3s")
     if len(words) >= 2 and words[-2].key == "for":
         line.for_us = _lease_length(words[-1])
         del words[-2:]
@@ -111,13 +111,13 @@ def _take_duration_at_end(line: Line) -> None:
         line.for_us = _lease_length(words.pop())
     for word in words:
         if word.key == "for":
-            raise wrong(word, "expected here: 'for 3s' goes at the end")
+            raise invalid_word(word, "expected here: 'for 3s' goes at the end")
 
 
 def _lease_length(word: Word) -> Micros:
     duration = read_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] in "+-":
-        raise wrong_amount(word, "a duration such as 3s or 500ms", "s", "ms")
+        raise invalid_quantity(word, "a duration such as 3s or 500ms", "s", "ms")
     if duration > LEASE_MAX_US:
-        raise wrong(word, "allowed: a fault lasts at most 1h")
+        raise invalid_word(word, "allowed: a fault lasts at most 1h")
     return duration

@@ -10,9 +10,9 @@ from typing import TypeVar
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.dialect import Dialect
-from cluster.commands.quantities import both_readings, read_duration, read_number
+from cluster.commands.quantities import ambiguous_readings, read_duration, read_number
 from cluster.commands.targets import Links, Targets
-from cluster.commands.words import ParseError, Word, missing, wrong
+from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 
@@ -51,7 +51,7 @@ class Line:
 
     def take(self, expected: str) -> Word:
         if not self.words:
-            raise missing(self.text, expected)
+            raise incomplete_command(self.text, expected)
         return self.words.pop(0)
 
     def end(self) -> None:
@@ -71,7 +71,7 @@ class Line:
         if self.for_us:
             return " (give one duration, such as 90s)" if read_duration(extra) is not None else ""
         bare = len(self.words) == 1 and read_number(extra) is not None
-        spellings = (f"{extra}s", f"{extra}ms") if bare else both_readings(extra)
+        spellings = (f"{extra}s", f"{extra}ms") if bare else ambiguous_readings(extra)
         if spellings:
             return f" (for a duration, write {' or '.join(spellings)})"
         return " (only a duration such as 'for 3s' can follow)"
@@ -81,7 +81,7 @@ class Line:
         return self.text[self.words[0].column - 1 :].strip() if self.words else ""
 
 
-def atoms_in(line: Line, word: Word) -> Targets:
+def parse_target_list(line: Line, word: Word) -> Targets:
     """Parse a word that is a comma-separated list of targets. It may contain spaces around the commas."""
     atoms: list[str] = []
     column = word.column
@@ -91,49 +91,49 @@ def atoms_in(line: Line, word: Word) -> Targets:
             raise ParseError(column, "expected a node or a role on both sides of the comma")
         found = line.dialect.atoms(atom.text)
         if not found:
-            raise wrong(atom, line.dialect.named, line.dialect.suggestions_for(atom.text))
+            raise invalid_word(atom, line.dialect.named, line.dialect.suggestions_for(atom.text))
         atoms += [name for name in found if name not in atoms]
         column += len(piece) + 1
     return tuple(atoms)
 
 
-def begins_targets(line: Line, word: Word) -> bool:
+def starts_with_target(line: Line, word: Word) -> bool:
     """Return whether `word` starts with a valid target."""
     return bool(line.dialect.atoms(word.text.split(",")[0].strip()))
 
 
-def targets_in(line: Line) -> Targets:
+def take_targets(line: Line) -> Targets:
     """Consume one or more targets, separated by commas, spaces or `and`."""
-    atoms = list(atoms_in(line, line.take(line.dialect.one)))
+    atoms = list(parse_target_list(line, line.take(line.dialect.one)))
     while line.words:
-        if line.words[0].key in ("and", "&") and len(line.words) > 1 and begins_targets(line, line.words[1]):
+        if line.words[0].key in ("and", "&") and len(line.words) > 1 and starts_with_target(line, line.words[1]):
             line.words.pop(0)
-        if not begins_targets(line, line.words[0]):
+        if not starts_with_target(line, line.words[0]):
             break
-        atoms += [atom for atom in atoms_in(line, line.words.pop(0)) if atom not in atoms]
+        atoms += [atom for atom in parse_target_list(line, line.words.pop(0)) if atom not in atoms]
     return tuple(atoms)
 
 
-def links_in(line: Line) -> Links:
-    source = targets_in(line)
+def take_links(line: Line) -> Links:
+    source = take_targets(line)
     if line.words and line.words[0].text == ">":
         line.words.pop(0)
-        return Links(source, targets_in(line))
+        return Links(source, take_targets(line))
     return Links(source)
 
 
-def duration_in(word: Word, expected: str) -> Micros:
+def parse_duration_word(word: Word, expected: str) -> Micros:
     """Parse an unsigned, nonzero duration of at most an hour."""
     duration = read_duration(word.text)
     if duration is None or duration <= 0 or word.text[0] == "+" or duration > LEASE_MAX_US:
-        raise wrong_amount(word, expected, "ms", "s")
+        raise invalid_quantity(word, expected, "ms", "s")
     return duration
 
 
-def wrong_amount(word: Word, expected: str, *units: str) -> UsageError:
+def invalid_quantity(word: Word, expected: str, *units: str) -> UsageError:
     """Build the error for an invalid quantity. For a bare number, suggest it with each of `units`."""
     if read_number(word.text) is None:
-        return wrong(word, expected)
+        return invalid_word(word, expected)
     return ParseError(
         word.column, f"{word.text!r} is not {expected} (write {' or '.join(word.text + unit for unit in units)})"
     )

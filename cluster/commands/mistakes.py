@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 
-class Mistake(msgspec.Struct, frozen=True):
+class InjectedBug(msgspec.Struct, frozen=True):
     """An injectable bug.
 
     Attributes:
@@ -21,27 +21,31 @@ class Mistake(msgspec.Struct, frozen=True):
 
 
 _CUT_OFF_LEADER = ("partition leader,followers.1 | rest for 3s",)
-MISTAKES = {
-    "ack_before_fsync": Mistake("acknowledges writes before fsync", ("disk all hang", "crash all", "heal")),
-    "append_without_prev_check": Mistake(
+INJECTED_BUGS = {
+    "ack_before_fsync": InjectedBug("acknowledges writes before fsync", ("disk all hang", "crash all", "heal")),
+    "append_without_prev_check": InjectedBug(
         "appends entries without checking the previous index and term",
         ("reorder all 50%", "every 1s partition leader | rest for 500ms"),
     ),
-    "apply_before_commit": Mistake("applies and acknowledges entries before they are committed", _CUT_OFF_LEADER),
-    "check_quorum": Mistake("disables check-quorum: a leader without a quorum does not step down", _CUT_OFF_LEADER),
-    "commit_old_terms_by_counting": Mistake(
+    "apply_before_commit": InjectedBug("applies and acknowledges entries before they are committed", _CUT_OFF_LEADER),
+    "check_quorum": InjectedBug("disables check-quorum: a leader without a quorum does not step down", _CUT_OFF_LEADER),
+    "commit_old_terms_by_counting": InjectedBug(
         "commits entries of earlier terms by counting replicas (Figure 8 of the Raft paper)"
     ),
-    "credit_acks_to_wrong_follower": Mistake("credits acks to the wrong follower, so entries commit without a quorum"),
-    "forget_vote_on_restart": Mistake(
+    "credit_acks_to_wrong_follower": InjectedBug(
+        "credits acks to the wrong follower, so entries commit without a quorum"
+    ),
+    "forget_vote_on_restart": InjectedBug(
         "forgets its vote on restart, so it can vote twice in one term", ("every 1s crash any 200ms",)
     ),
-    "lease_outlives_election": Mistake("keeps a lease past the next election, so a deposed leader serves stale reads"),
-    "overlapping_changes": Mistake("allows concurrent membership changes, so two quorums can be disjoint"),
-    "pre_vote": Mistake(
+    "lease_outlives_election": InjectedBug(
+        "keeps a lease past the next election, so a deposed leader serves stale reads"
+    ),
+    "overlapping_changes": InjectedBug("allows concurrent membership changes, so two quorums can be disjoint"),
+    "pre_vote": InjectedBug(
         "disables pre-vote: a node rejoining after a partition deposes a healthy leader",
         ("isolate followers.1 for 3s",),
     ),
-    "retry_without_session": Mistake("retries without a client session, so a write can be applied twice"),
-    "serve_reads_locally": Mistake("serves reads without confirming leadership, so they can be stale"),
+    "retry_without_session": InjectedBug("retries without a client session, so a write can be applied twice"),
+    "serve_reads_locally": InjectedBug("serves reads without confirming leadership, so they can be stale"),
 }

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from decimal import Decimal
 
-from cluster.commands.spelling import with_keyboard_signs
+from cluster.commands.spelling import normalize_characters
 from cluster.core.types import Micros
 
 # Eighteen integer digits exceed every valid value, and cannot overflow 64 bits.
@@ -63,9 +63,9 @@ def _decimal(text: str) -> Decimal | None:
     return None
 
 
-def both_readings(text: str) -> tuple[str, ...]:
+def ambiguous_readings(text: str) -> tuple[str, ...]:
     """Return both unambiguous spellings of an ambiguous number (`1,500s`: `1.5s` and `1500s`), or ()."""
-    if ambiguous := _AMBIGUOUS_COMMA.match(with_keyboard_signs(text)):
+    if ambiguous := _AMBIGUOUS_COMMA.match(normalize_characters(text)):
         before, whole, rest, after = ambiguous.groups()
         return f"{before}{_shortest_decimal(Decimal(f'{whole}.{rest}'))}{after}", f"{before}{whole}{rest}{after}"
     return ()
@@ -78,7 +78,7 @@ def read_duration(text: str) -> Micros | None:
         sign, digits, unit = match.groups()
         amount = int((Decimal(digits) * _UNIT_OF[unit]).to_integral_value())
     else:
-        written = with_keyboard_signs(text).strip().lower()
+        written = normalize_characters(text).strip().lower()
         sign = written[:1] if written[:1] in ("+", "-") else ""
         parts = _duration_parts(written[len(sign) :].lstrip())
         if parts is None:
@@ -115,7 +115,7 @@ def write_duration(duration_us: Micros) -> str:
 
 def read_percent(text: str) -> float | None:
     """Parse a percentage such as `20%` or `0.5 %` into a fraction from 0 to 1."""
-    match = _PERCENT.match(with_keyboard_signs(text).strip())
+    match = _PERCENT.match(normalize_characters(text).strip())
     number = _decimal(match[1]) if match is not None else None
     return float(number / 100) if number is not None and number <= 100 else None
 
@@ -126,7 +126,7 @@ def write_percent(chance: float) -> str:
 
 def read_rate(text: str) -> int | None:
     """Parse a data rate such as `64kB/s`, `1MiB/s`, `8Mbit/s` or `512kbps` into bytes per second. k is 1,000."""
-    match = _RATE.match(with_keyboard_signs(text).strip())
+    match = _RATE.match(normalize_characters(text).strip())
     number = _decimal(match[1]) if match is not None else None
     if match is None or number is None:
         return None
@@ -152,7 +152,7 @@ def write_number(value: float) -> str:
     return _shortest_decimal(Decimal(repr(value)))
 
 
-def read_pace(text: str) -> float | None:
+def read_ops_rate(text: str) -> float | None:
     """Parse a rate in operations per second, such as `40`, `40/s` or `40 ops/s`."""
     match = re.match(_NUMBER_PATTERN, text.strip())
     if match is None or not _OPERATIONS.match(text.strip().lower(), match.end()):
@@ -162,7 +162,7 @@ def read_pace(text: str) -> float | None:
 
 def read_range(text: str) -> tuple[int, int] | None:
     """Parse an inclusive range such as `0..99`, `0-99` or `0 to 99`, or a single number."""
-    match = _RANGE.match(with_keyboard_signs(text).strip().lower())
+    match = _RANGE.match(normalize_characters(text).strip().lower())
     return (int(match[1]), int(match[2] or match[1])) if match is not None else None
 
 

@@ -18,12 +18,12 @@ from typing import cast
 
 import msgspec
 
-from cluster.commands.command import BaseCommand, could_mean_something
+from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.grammar import parse
 from cluster.commands.model import Add, Command, Every, Heal, Replace, Reset
-from cluster.commands.quantities import both_readings, is_unit, read_duration, read_number
-from cluster.commands.spelling import with_keyboard_signs
-from cluster.commands.words import ParseError, missing, split
+from cluster.commands.quantities import ambiguous_readings, is_unit, read_duration, read_number
+from cluster.commands.spelling import normalize_characters
+from cluster.commands.words import ParseError, incomplete_command, split
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId
 
@@ -81,7 +81,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLi
     bad: list[str] = []
     for number, raw in enumerate(lines, 1):
         line = _without_comment(raw)
-        if not with_keyboard_signs(line).strip():
+        if not normalize_characters(line).strip():
             continue
         try:
             parsed.append(ScriptLine(number, *_parse_line(line)))
@@ -142,7 +142,7 @@ def _find_unresolvable(commands: Sequence[Command], nodes: Sequence[NodeId]) -> 
     reasons = []
     for command in commands:
         try:
-            could_mean_something(command, known)
+            check_resolvable(command, known)
             reasons.append("")
         except UsageError as error:
             reasons.append(str(error))
@@ -159,12 +159,12 @@ def _nodes_added(command: BaseCommand) -> tuple[NodeId, ...]:
 
 def _without_comment(line: str) -> str:
     """Strip a comment, which starts with `#` at the line start or after a space. `heal #3` is not a comment."""
-    comment = _COMMENT.search(with_keyboard_signs(line))
+    comment = _COMMENT.search(normalize_characters(line))
     return line[: comment.start()] if comment is not None else line
 
 
 def _parse_line(line: str) -> tuple[Micros, Command]:
-    normalized = with_keyboard_signs(line)
+    normalized = normalize_characters(line)
     match = _AT.match(normalized)
     if match is None and _EVERY.match(normalized):
         return 0, parse(line)
@@ -180,11 +180,11 @@ def _parse_line(line: str) -> tuple[Micros, Command]:
         end = unit.end()
     at_us = _time_us(time.rstrip(":,;"))
     if at_us is None:
-        either = " or ".join(both_readings(time))
+        either = " or ".join(ambiguous_readings(time))
         hint = f" (write {either})" if either else ""
         raise ParseError(match.start(2) + 1, f"{time!r} is not a time in seconds, such as 3 or 3.5, up to a day{hint}")
     if end == len(line):
-        raise missing(line, "a command")
+        raise incomplete_command(line, "a command")
     # Replace the time with spaces, so that parse errors have the right column.
     return at_us, parse(" " * end + line[end:])
 

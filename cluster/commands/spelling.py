@@ -34,33 +34,33 @@ _TOKEN = re.compile(r"\S+")
 _ZERO_WIDTH_AT_WORD_EDGE = re.compile(rf"(?<!\S)[{_ZERO_WIDTH}]+|[{_ZERO_WIDTH}]+(?!\S)")
 
 
-def with_keyboard_signs(text: str) -> str:
+def normalize_characters(text: str) -> str:
     """Replace typographic dashes, quotes, arrows, fullwidth and zero-width characters with their plain forms."""
     return text if text.isascii() else text.translate(_PLAIN)
 
 
-def without_stray_marks(text: str) -> str:
+def strip_zero_width(text: str) -> str:
     """Replace zero-width characters at word edges with spaces. Inside a word they may be intended, as in an emoji."""
     return text if text.isascii() else _ZERO_WIDTH_AT_WORD_EDGE.sub(lambda marks: " " * len(marks[0]), text)
 
 
-def without_quotes(text: str) -> str:
+def strip_quotes(text: str) -> str:
     """Replace the ASCII quotes around words with spaces."""
     if '"' not in text and "'" not in text:
         return text
     return _TOKEN.sub(lambda token: token[0] if "=" in token[0] else _QUOTES_AT_WORD_EDGE.sub(" ", token[0]), text)
 
 
-def without_outer_quotes(text: str) -> str:
+def strip_outer_quotes(text: str) -> str:
     """Remove quotes that enclose the whole line, and keep the columns unchanged."""
-    found = _QUOTED.match(with_keyboard_signs(text))
+    found = _QUOTED.match(normalize_characters(text))
     if found is None:
         return text
     begin, end = found.span(3)
     return " " * begin + text[begin:end]
 
 
-def named(text: str, known: Iterable[str]) -> str | None:
+def match_name(text: str, known: Iterable[str]) -> str | None:
     """Return the name in `known` that matches exactly, or uniquely ignoring case and separators. Otherwise None."""
     names = list(known)
     if text in names:
@@ -69,13 +69,13 @@ def named(text: str, known: Iterable[str]) -> str | None:
     return alike[0] if len(alike) == 1 else None
 
 
-def chosen_of(text: str, values: Iterable[str]) -> str | None:
+def match_value(text: str, values: Iterable[str]) -> str | None:
     """Match a setting's value like a name. An on/off setting also accepts true, false, yes and no."""
     known = list(values)
-    found = named(text, known)
+    found = match_name(text, known)
     answer = ON_OFF_WORDS.get(_without_case_or_hyphens(text))
     return answer if found is None and answer is not None and {"on", "off"} <= set(known) else found
 
 
 def _without_case_or_hyphens(name: str) -> str:
-    return re.sub(r"[\s_-]+", "_", with_keyboard_signs(name).strip(" \t\"'").casefold())
+    return re.sub(r"[\s_-]+", "_", normalize_characters(name).strip(" \t\"'").casefold())

@@ -17,6 +17,6 @@ class Links(msgspec.Struct, frozen=True):
     target: Targets = ()
 
 
-def joined_with_commas(targets: Targets) -> str:
+def format_targets(targets: Targets) -> str:
     """Format targets in command syntax."""
     return ",".join(targets)

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 import msgspec
 
 from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
-from cluster.commands.spelling import ON_OFF_WORDS, named
-from cluster.commands.words import Word, did_you_mean, wrong
+from cluster.commands.spelling import ON_OFF_WORDS, match_name
+from cluster.commands.words import Word, did_you_mean, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.policy import ClientPolicy, DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND
@@ -28,7 +28,7 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
 # Every boolean in these sections injects a bug: a safeguard when it is off, any other field when it is on.
 _SECTIONS_WITH_BUGS = ("raft", "client")
 _SAFEGUARDS = ("pre_vote", "check_quorum")
-DECIDERS = ("akka", "normal", "cassandra", "timeout")
+DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 
 # A value that matches is stored as it was typed. Other values are rewritten in canonical form.
 _KEPT_AS_WRITTEN = re.compile(r"[A-Za-z0-9.µ]+\Z")
@@ -49,20 +49,20 @@ _RANGES: dict[str, tuple[float, float]] = {
 }
 
 
-def toggles() -> dict[str, str]:
+def setting_sections() -> dict[str, str]:
     """Map each setting to its policy section: "raft", "gossip", "detect" or "client". Setting names are unique."""
     return {field: part for part, policy in _DEFAULT_POLICIES.items() for field in policy.__struct_fields__}
 
 
-def check_toggle(toggle: Word, value: Word) -> tuple[str, str]:
+def validate_setting(toggle: Word, value: Word) -> tuple[str, str]:
     """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
-    known = toggles()
-    field = named(toggle.text, known)
+    known = setting_sections()
+    field = match_name(toggle.text, known)
     if field is None:
-        raise wrong(toggle, "a known setting", known)
+        raise invalid_word(toggle, "a known setting", known)
     parsed = _parse_value(field, value.text)
     if parsed is None:
-        raise wrong(value, f"a valid value for {field}: {_expected_values_text(field)}")
+        raise invalid_word(value, f"a valid value for {field}: {_expected_values_text(field)}")
     if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(parsed, str):
         return field, value.text
     return field, _format_value(field, parsed)
@@ -76,9 +76,9 @@ def _format_value(field: str, value: bool | int | float | str) -> str:
     return write_duration(int(value)) if field.endswith("_us") else write_number(value)
 
 
-def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
+def with_setting(policy: Policy, toggle: str, value: str) -> Policy:
     """Return a copy of `policy` with one setting changed. Raises `UsageError` for an invalid value."""
-    part = toggles()[toggle]
+    part = setting_sections()[toggle]
     read = _parse_value(toggle, value)
     if read is None:
         raise UsageError(f"{value!r} is not a valid value for {toggle}: {_expected_values_text(toggle)}")
@@ -92,39 +92,43 @@ def with_toggle(policy: Policy, toggle: str, value: str) -> Policy:
     return msgspec.structs.replace(policy, **{part: changed})
 
 
-def mistakes() -> dict[str, str]:
+def bug_settings() -> dict[str, str]:
     """Map each injectable bug to the value of its setting that enables it, such as "pre_vote" -> "off"."""
     fields = (
-        field for field, part in toggles().items() if part in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
+        field
+        for field, part in setting_sections().items()
+        if part in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
     )
     return {field: "off" if field in _SAFEGUARDS else "on" for field in fields}
 
 
-def check_mistakes(names: Iterable[str]) -> None:
+def check_bug_names(names: Iterable[str]) -> None:
     """Raise `UsageError`, with the valid choices, if any name is not an injectable bug."""
-    known = mistakes()
+    known = bug_settings()
     for name in names:
         if name not in known:
             raise UsageError(f"unknown bug {name!r}{did_you_mean(name, known)}; choose from {', '.join(sorted(known))}")
 
 
-def with_mistakes(policy: Policy, names: Iterable[str]) -> Policy:
+def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
     """Return a copy of `policy` with the named bugs injected."""
     for name in names:
-        policy = with_toggle(policy, name, mistakes()[name])
+        policy = with_setting(policy, name, bug_settings()[name])
     return policy
 
 
-def mistakes_in(policy: Policy) -> tuple[str, ...]:
+def bugs_in(policy: Policy) -> tuple[str, ...]:
     """Return the names of the bugs that `policy` injects."""
-    parts = toggles()
+    parts = setting_sections()
     return tuple(
-        name for name, setting in mistakes().items() if getattr(getattr(policy, parts[name]), name) is (setting == "on")
+        name
+        for name, setting in bug_settings().items()
+        if getattr(getattr(policy, parts[name]), name) is (setting == "on")
     )
 
 
 def _default(toggle: str) -> bool | int | float | str:
-    found: bool | int | float | str = getattr(_DEFAULT_POLICIES[toggles()[toggle]], toggle)
+    found: bool | int | float | str = getattr(_DEFAULT_POLICIES[setting_sections()[toggle]], toggle)
     return found
 
 
@@ -134,7 +138,7 @@ def _parse_value(toggle: str, text: str) -> bool | int | float | str | None:
         answer = ON_OFF_WORDS.get(text.lower())
         return None if answer is None else answer == "on"
     if isinstance(default, str):
-        return named(text, DECIDERS)
+        return match_name(text, DETECTOR_NAMES)
     if toggle.endswith("_us"):
         return _in_range_or_none(read_duration(text), _DURATION_US)
     number = _in_range_or_none(read_number(text), _RANGES[toggle])
@@ -152,16 +156,16 @@ def _expected_values_text(toggle: str) -> str:
     if isinstance(default, bool):
         return "on or off"
     if isinstance(default, str):
-        return ", ".join(DECIDERS)
+        return ", ".join(DETECTOR_NAMES)
     if toggle.endswith("_us"):
         return "a duration such as 150ms, between 1ms and 1h"
     kind = "a number" if isinstance(default, float) else "a whole number"
     return f"{kind} between {_RANGES[toggle][0]:g} and {_RANGES[toggle][1]:g}"
 
 
-def values(toggle: str) -> tuple[str, ...]:
+def setting_values(toggle: str) -> tuple[str, ...]:
     """Return a setting's possible values for completion, or () if it is numeric."""
     default = _default(toggle)
     if isinstance(default, bool):
         return ("on", "off")
-    return DECIDERS if isinstance(default, str) else ()
+    return DETECTOR_NAMES if isinstance(default, str) else ()

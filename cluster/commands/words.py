@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 
 import msgspec
 
-from cluster.commands.quantities import both_readings, is_unit
+from cluster.commands.quantities import ambiguous_readings, is_unit
 from cluster.core.errors import UsageError
 
 LINE_CHARS_MAX = 2_000
@@ -63,7 +63,7 @@ class ParseError(UsageError):
         return f"column {self.column}: {self.problem}"
 
 
-class LineEnds(ParseError):
+class IncompleteCommand(ParseError):
     """The line is a valid prefix of a command, but ends too early."""
 
 
@@ -82,7 +82,7 @@ def split(text: str, *, signs: bool = True) -> list[Word]:
     return found
 
 
-def words_put_together(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
+def merge_words(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
     """Merge words that form one argument: `n1, n2`, `2 s`, `± 20 ms`. A word that passes `is_name` is not a unit."""
     found: list[Word] = []
     for word in words:
@@ -104,16 +104,16 @@ def _belong_together(before: str, word: str, is_name: Callable[[str], bool]) -> 
     return _AMOUNT.match(before) is not None and is_unit(word) and not is_name(word)
 
 
-def wrong(word: Word, expected: str, among: Iterable[str] = ()) -> UsageError:
+def invalid_word(word: Word, expected: str, among: Iterable[str] = ()) -> UsageError:
     """Build the error for an invalid word. It suggests a close match in `among`, or how to disambiguate a number."""
-    either = " or ".join(both_readings(word.text))
+    either = " or ".join(ambiguous_readings(word.text))
     hint = f" (write {either})" if either else did_you_mean(word.text, among)
     return ParseError(word.column, f"{word.text!r} is not {expected}{hint}")
 
 
-def missing(line: str, expected: str) -> LineEnds:
+def incomplete_command(line: str, expected: str) -> IncompleteCommand:
     """Build the error for a line that ends before a required argument."""
-    return LineEnds(len(line.rstrip()) + 1, f"incomplete command: expected {expected}")
+    return IncompleteCommand(len(line.rstrip()) + 1, f"incomplete command: expected {expected}")
 
 
 def did_you_mean(text: str, among: Iterable[str]) -> str:

@@ -59,7 +59,7 @@ class NodeClock:
         return self._gained_us + int(elapsed_us * self._drift) - elapsed_us
 
 
-class FreezeWatch:
+class PauseDetector:
     """Detects process pauses (SIGSTOP, long garbage collection, system suspend) from gaps in the event loop.
 
     Call `tick` at least every `interval_us`. On a busy machine the call is late by tens of milliseconds, which stays
@@ -76,7 +76,7 @@ class FreezeWatch:
         gap_us = now_us - self._last_us
         return gap_us if gap_us > self._threshold_us else 0
 
-    def turn(self, now_us: Micros) -> Micros:
+    def tick(self, now_us: Micros) -> Micros:
         """Record a tick, and return the length of the pause that it ends (0 if there was none)."""
         gap_us = self.gap_us(now_us)
         self._last_us = now_us

@@ -13,10 +13,10 @@ import msgspec
 from cluster.core.detect.ready import ShadowConvicted as ShadowConvicted
 from cluster.core.detect.ready import VerdictChanged as VerdictChanged
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.gossip.ready import RumourHeard as RumourHeard
+from cluster.core.gossip.ready import RumourReceived as RumourReceived
 from cluster.core.kv.ops import Operation, Reply
 from cluster.core.raft.messages import RaftMessage
-from cluster.core.raft.ready import Change, Froze, Persist, Persisted, RaftEvent, Received, Tick
+from cluster.core.raft.ready import ChangeMembership, Froze, Persist, Persisted, RaftEvent, Received, Tick
 from cluster.core.types import NodeId
 
 # A Raft message from an authenticated peer, passed to Raft unchanged.
@@ -57,20 +57,20 @@ class Order(msgspec.Struct, frozen=True, gc=False):
     argument: str
 
 
-GROUP_VERBS = ("add", "learn", "remove", "replace")
+MEMBERSHIP_VERBS = ("add", "learn", "remove", "replace")
 
 
-def change_of(order: Order) -> Change:
+def parse_membership_change(order: Order) -> ChangeMembership:
     """Convert an order whose verb is in `MEMBERSHIP_VERBS` to a Raft membership change."""
     nodes = tuple(order.argument.split())
     match order.verb:
         case "learn":
-            return Change(learn=nodes)
+            return ChangeMembership(learn=nodes)
         case "remove":
-            return Change(remove=nodes)
+            return ChangeMembership(remove=nodes)
         case "replace":
-            return Change(add=nodes[1:], remove=nodes[:1])
-    return Change(add=nodes)
+            return ChangeMembership(add=nodes[1:], remove=nodes[:1])
+    return ChangeMembership(add=nodes)
 
 
 class Met(msgspec.Struct, frozen=True, gc=False):
@@ -92,7 +92,7 @@ class SendGossip(msgspec.Struct, frozen=True, gc=False):
     message: GossipMessage
 
 
-class Answer(msgspec.Struct, frozen=True, gc=False):
+class SendReply(msgspec.Struct, frozen=True, gc=False):
     """A reply to a client. `more` is set when further replies follow under the same token, as for a watch."""
 
     token: int
@@ -100,7 +100,7 @@ class Answer(msgspec.Struct, frozen=True, gc=False):
     more: bool = False
 
 
-class Marked(msgspec.Struct, frozen=True, gc=False):
+class AppliedDigest(msgspec.Struct, frozen=True, gc=False):
     """The digest of all entries applied up to `index`, for checking state machine safety (§5.4.3)."""
 
     index: int
@@ -115,7 +115,7 @@ class LeaderCommitted(msgspec.Struct, frozen=True, gc=False):
     term: int
 
 
-ReplicaEvent = RaftEvent | VerdictChanged | ShadowConvicted | RumourHeard | Marked | LeaderCommitted
+ReplicaEvent = RaftEvent | VerdictChanged | ShadowConvicted | RumourReceived | AppliedDigest | LeaderCommitted
 
 
 class Report(msgspec.Struct, frozen=True, gc=False):
@@ -124,4 +124,4 @@ class Report(msgspec.Struct, frozen=True, gc=False):
     event: ReplicaEvent
 
 
-Effect = SendPeer | SendGossip | Persist | Answer | Report
+Effect = SendPeer | SendGossip | Persist | SendReply | Report

@@ -23,7 +23,7 @@ class ProtocolError(FaultlineError):
     """A peer sent data that violates the protocol. The receiver closes the connection and counts the error."""
 
 
-class Undecided(FaultlineError):
+class OutcomeUnknown(FaultlineError):
     """No response arrived, so the operation may or may not have taken effect, and may still do so."""
 
 
@@ -41,7 +41,7 @@ class UsageError(FaultlineError):
     """The operator's request is invalid or cannot be carried out. The message is shown as one line."""
 
 
-class NotNow(UsageError):
+class TemporarilyUnavailable(UsageError):
     """The request is valid but cannot be carried out at the moment. A retry may succeed."""
 
 
@@ -54,7 +54,7 @@ class NewerFormat(UsageError):
         )
 
 
-class LawBroken(FaultlineError):
+class InvariantViolation(FaultlineError):
     """A state machine detected a violation of one of its own invariants, and stops.
 
     Attributes:

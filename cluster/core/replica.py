@@ -12,67 +12,67 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from cluster.core.detect.verdicts import Detector
+from cluster.core.detect.verdicts import FailureDetector
 from cluster.core.effects import (
-    GROUP_VERBS,
-    Answer,
+    MEMBERSHIP_VERBS,
+    AppliedDigest,
     Effect,
     FromClient,
     FromClients,
     FromGossip,
     FromPeer,
     LeaderCommitted,
-    Marked,
     Met,
     Order,
     ReplicaInput,
     Report,
     SendGossip,
     SendPeer,
+    SendReply,
     VerdictChanged,
-    change_of,
+    parse_membership_change,
 )
-from cluster.core.errors import NotNow
+from cluster.core.errors import TemporarilyUnavailable
 from cluster.core.gossip.machine import RUMOUR, Gossip
-from cluster.core.gossip.ready import GossipReady, Heard, SetKey
+from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
 from cluster.core.kv.clock import LeaseClock
-from cluster.core.kv.limits import is_short, refusal_reason
+from cluster.core.kv.limits import is_small_put, validation_error
 from cluster.core.kv.ops import (
     LEASE,
     READS,
     SERIALIZABLE,
     UNTIMED,
-    WATCH_ORDERS,
+    WATCH_REQUESTS,
     Acknowledge,
     Put,
     Reply,
     TimeToLive,
     Watch,
-    WatchOrder,
+    WatchRequest,
     encode_write,
 )
 from cluster.core.kv.store import Store
 from cluster.core.kv.watch import Watches, WatchReply
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.core.raft.compaction import Compaction
+from cluster.core.raft.compaction import SnapshotTrigger
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import (
-    AskRead,
-    Change,
+    ChangeMembership,
     Compact,
     Froze,
     Persisted,
     Propose,
     RaftInput,
+    ReadIndex,
     ReadReady,
     Ready,
     Tick,
-    Transfer,
+    TransferLeadership,
 )
-from cluster.core.types import PENDING_PROPOSALS_MAX, Dice, Micros, NodeId, Role, sorted_by_number
-from cluster.core.waiting import Proposals, WaitingRead
+from cluster.core.types import PENDING_PROPOSALS_MAX, Micros, NodeId, Rng, Role, sorted_by_number
+from cluster.core.waiting import PendingProposals, WaitingRead
 
 # Rumours rotate through this many gossip keys per node, so a new one overwrites the oldest.
 RUMOURS_MAX = 8
@@ -98,7 +98,7 @@ class Replica:
         members: Sequence[NodeId],
         voters: Sequence[NodeId],
         policy: Policy,
-        dice: Dice,
+        dice: Rng,
         generation: int,
         hard: HardState = HardState(),
         entries: Sequence[Entry] = (),
@@ -114,15 +114,15 @@ class Replica:
         if node in voters or hard.term or snapshot is not None:
             self.raft = Raft(node, voters, policy.raft, dice, hard=hard, entries=entries, snapshot=snapshot, base=base)
         self.gossip = Gossip(node, self.members, generation, policy.gossip, dice)
-        self.detector = Detector(policy.detect, [member for member in self.members if member != node])
-        self._proposals = Proposals()
+        self.detector = FailureDetector(policy.detect, [member for member in self.members if member != node])
+        self._proposals = PendingProposals()
         self._reads: dict[int, WaitingRead] = {}  # reads that await ReadIndex confirmation, by context
         self._confirmed: deque[tuple[int, WaitingRead]] = deque()  # (read index, read), in index order
         self._last_read_context = 0
         self._rumours_started = 0
         self._lease_clock = LeaseClock()
         self._watches = Watches()
-        self._compaction = Compaction(policy.raft.snapshot_every, snapshot)
+        self._compaction = SnapshotTrigger(policy.raft.snapshot_every, snapshot)
         self._gossip_or_detector_due_us: Micros = 0  # the earlier of the gossip and failure detector deadlines
         self.due_us: Micros = 0
 
@@ -135,7 +135,7 @@ class Replica:
     def handle(self, input: ReplicaInput, now: Micros) -> list[Effect]:
         """Process one input and return its effects, which the caller must perform in order."""
         effects: list[Effect] = []
-        INPUTS[type(input)](self, input, now, effects)
+        INPUT_HANDLERS[type(input)](self, input, now, effects)
         self.due_us = self._gossip_or_detector_due_us
         if self.raft is not None and self.raft.due_us < self.due_us:
             self.due_us = self.raft.due_us
@@ -153,7 +153,7 @@ class Replica:
             return Role.OBSERVER
         role = self.raft.role
         config = self.raft.config
-        if role is not Role.FOLLOWER or config.votes(self.node):
+        if role is not Role.FOLLOWER or config.is_voter(self.node):
             return role
         return Role.LEARNER if self.node in config.learners else Role.OBSERVER
 
@@ -168,7 +168,7 @@ class Replica:
     @property
     def leader_hint(self) -> NodeId | None:
         """The node to redirect clients to: the known Raft leader or, on a non-voter, the newest leader in gossip."""
-        if self.raft is not None and (self.raft.leader is not None or self.raft.config.votes(self.node)):
+        if self.raft is not None and (self.raft.leader is not None or self.raft.config.is_voter(self.node)):
             return self.raft.leader
         claims = ((self.gossip.keys_of(member).get(LEADER_KEY, ""), member) for member in self.members)
         terms = [(int(term), member) for term, member in claims if term.isdecimal()]
@@ -189,13 +189,13 @@ class Replica:
         self._check_detector(now, effects)
 
     def _on_gossip(self, input: FromGossip, now: Micros, effects: list[Effect]) -> None:
-        self._process_gossip_ready(self.gossip.step(Heard(input.sender, input.message), now), now, effects)
+        self._process_gossip_ready(self.gossip.step(GossipReceived(input.sender, input.message), now), now, effects)
 
     def _on_order(self, input: Order, now: Micros, effects: list[Effect]) -> None:
         if input.verb == "transfer":
-            self._submit_to_raft(Transfer(input.argument), now, effects)
-        elif input.verb in GROUP_VERBS:
-            self._submit_to_raft(change_of(input), now, effects)
+            self._submit_to_raft(TransferLeadership(input.argument), now, effects)
+        elif input.verb in MEMBERSHIP_VERBS:
+            self._submit_to_raft(parse_membership_change(input), now, effects)
         elif input.verb == "rumour":
             key = f"{RUMOUR}/{self._rumours_started % RUMOURS_MAX}"
             self._rumours_started += 1
@@ -203,22 +203,24 @@ class Replica:
                 self.gossip.step(SetKey(key, input.argument[:RUMOUR_CHARS_MAX]), now), now, effects
             )
 
-    def _submit_to_raft(self, request: Change | Transfer, now: Micros, effects: list[Effect]) -> None:
+    def _submit_to_raft(
+        self, request: ChangeMembership | TransferLeadership, now: Micros, effects: list[Effect]
+    ) -> None:
         """Submit an operator request to Raft. Raise `UsageError` or `TemporarilyUnavailable` if it is rejected."""
         if self.raft is None:
-            raise NotNow("not leader")
+            raise TemporarilyUnavailable("not leader")
         self.raft.check(request)
         self._step_raft(request, now, effects)
 
     def _on_new_nodes(self, input: Met, now: Micros, effects: list[Effect]) -> None:
         new = [node for node in input.nodes if node not in self.members]
         self.members = tuple(sorted_by_number({*self.members, *new}))
-        self.gossip.introduce(new)
+        self.gossip.add_peers(new)
         self.detector.watch(new, now)
         self._refresh_deadline()
 
     def _on_pause(self, input: Froze, now: Micros, effects: list[Effect]) -> None:
-        self.detector.froze(input.gap_us, now)
+        self.detector.record_local_pause(input.gap_us, now)
         self._refresh_deadline()
         self._step_raft(input, now, effects)
 
@@ -227,24 +229,24 @@ class Replica:
     def _serve_clients(self, requests: Sequence[FromClient], now: Micros, effects: list[Effect]) -> None:
         """Propose a batch's writes as one proposal, then start its reads."""
         if self.raft is None:
-            effects.extend(Answer(request.token, self._fail("not a voter")) for request in requests)
+            effects.extend(SendReply(request.token, self._fail("not a voter")) for request in requests)
             return
         writes: list[tuple[int, bytes]] = []
         reads: list[WaitingRead] = []
         for request in requests:
             operation = request.operation
-            if type(operation) is Put and is_short(operation):
+            if type(operation) is Put and is_small_put(operation):
                 writes.append((request.token, encode_write(operation)))
-            elif reason := refusal_reason(operation):
-                effects.append(Answer(request.token, Reply("fail", error=reason)))
+            elif reason := validation_error(operation):
+                effects.append(SendReply(request.token, Reply("fail", error=reason)))
             elif isinstance(operation, UNTIMED):
                 writes.append((request.token, encode_write(operation)))
             elif isinstance(operation, READS):
                 reads.append((request.token, operation))
-            elif isinstance(operation, WATCH_ORDERS):
+            elif isinstance(operation, WATCH_REQUESTS):
                 self._handle_watch_request(request.token, operation, effects)
             else:
-                writes.append((request.token, self._lease_clock.stamped(operation, now, self.store)))
+                writes.append((request.token, self._lease_clock.stamp(operation, now, self.store)))
         if writes:
             self._propose(writes, now, effects)
         for read in reads:
@@ -253,7 +255,7 @@ class Replica:
     def _propose(self, writes: list[tuple[int, bytes]], now: Micros, effects: list[Effect]) -> None:
         room = PENDING_PROPOSALS_MAX - len(self._proposals)
         for token, _ in writes[room:]:
-            effects.append(Answer(token, self._fail("overloaded")))
+            effects.append(SendReply(token, self._fail("overloaded")))
         if room > 0:
             tokens, batch = zip(*writes[:room], strict=True)
             self._step_raft(Propose(batch), now, effects, tokens)
@@ -261,13 +263,13 @@ class Replica:
     def _read(self, read: WaitingRead, now: Micros, effects: list[Effect]) -> None:
         token, operation = read
         if not isinstance(operation, TimeToLive) and operation.mode == SERIALIZABLE:
-            effects.append(Answer(token, self.store.read(operation)))
+            effects.append(SendReply(token, self.store.read(operation)))
         elif self.reads_waiting >= PENDING_PROPOSALS_MAX:
-            effects.append(Answer(token, self._fail("overloaded")))
+            effects.append(SendReply(token, self._fail("overloaded")))
         else:
             self._last_read_context += 1
             self._reads[self._last_read_context] = read
-            self._step_raft(AskRead(self._last_read_context, getattr(operation, "mode", "") == LEASE), now, effects)
+            self._step_raft(ReadIndex(self._last_read_context, getattr(operation, "mode", "") == LEASE), now, effects)
 
     def _fail(self, error: str) -> Reply:
         return Reply("fail", error=error, leader=self.leader_hint)
@@ -327,24 +329,26 @@ class Replica:
         if ready.accepted is not None:
             self._proposals.add(ready.accepted[0], tokens)
         elif ready.refused:
-            effects.extend(Answer(token, self._fail(ready.refused)) for token in tokens)
+            effects.extend(SendReply(token, self._fail(ready.refused)) for token in tokens)
 
     def _apply(self, ready: Ready, effects: list[Effect]) -> None:
         """Apply committed entries in order, and reply to the clients that wait for them."""
         marks: list[tuple[int, int, int]] = []
         replies = self.store.apply_all(ready.committed_first, ready.committed, marks)
         if self._proposals:
-            effects += [Answer(token, reply) for token, reply in self._proposals.settle(ready.committed_first, replies)]
+            effects += [
+                SendReply(token, reply) for token, reply in self._proposals.resolve(ready.committed_first, replies)
+            ]
         if marks:
-            effects += [Report(Marked(*mark)) for mark in marks]
-        self._compaction.applied(ready.committed, self.store.applied)
+            effects += [Report(AppliedDigest(*mark)) for mark in marks]
+        self._compaction.record_applied(ready.committed, self.store.applied)
         if self._watches:
             _add_watch_replies(self._watches.advance(self.store), effects)
 
     def _abandon_proposals(self, effects: list[Effect]) -> None:
         """Reply "unknown" to pending writes after losing leadership, because the next leader may still commit them."""
         reply = Reply("unknown", error="leadership lost before commit", leader=self.leader_hint)
-        effects.extend(Answer(token, reply) for token in self._proposals.abandon_all())
+        effects.extend(SendReply(token, reply) for token in self._proposals.abandon_all())
 
     def _serve_confirmed_reads(self, ready: Ready, now: Micros, effects: list[Effect]) -> None:
         for outcome in ready.reads:
@@ -352,19 +356,19 @@ class Replica:
             if isinstance(outcome, ReadReady):
                 self._confirmed.append((outcome.index, read))
             else:
-                effects.append(Answer(read[0], self._fail(outcome.reason)))
+                effects.append(SendReply(read[0], self._fail(outcome.reason)))
         while self._confirmed and self._confirmed[0][0] <= self.store.applied:
             _, (token, operation) = self._confirmed.popleft()
-            effects.append(Answer(token, self.store.read(operation, self._lease_clock.read(now, self.store))))
+            effects.append(SendReply(token, self.store.read(operation, self._lease_clock.read(now, self.store))))
 
     def _propose_expiry(self, now: Micros, effects: list[Effect]) -> None:
         """On the leader, propose a timestamp entry when a lease or session is due to expire."""
-        if self.role is Role.LEADER and (entry := self._lease_clock.expiry(now, self.store)) is not None:
+        if self.role is Role.LEADER and (entry := self._lease_clock.next_expiry_entry(now, self.store)) is not None:
             self._step_raft(Propose((entry,)), now, effects)
 
     # ---- watches ---------------------------------------------------------------------------------------------
 
-    def _handle_watch_request(self, token: int, order: WatchOrder, effects: list[Effect]) -> None:
+    def _handle_watch_request(self, token: int, order: WatchRequest, effects: list[Effect]) -> None:
         if isinstance(order, Watch):
             _add_watch_replies([self._watches.open(token, order, self.store)], effects)
         elif isinstance(order, Acknowledge):
@@ -378,7 +382,7 @@ class Replica:
     def _process_gossip_ready(self, ready: GossipReady, now: Micros, effects: list[Effect]) -> None:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
-            self.detector.heard(subject, now)
+            self.detector.record_heartbeat(subject, now)
         effects += [Report(rumour) for rumour in ready.learned]
         self._check_detector(now, effects)
 
@@ -410,10 +414,10 @@ def _add_raft_effects(ready: Ready, effects: list[Effect]) -> None:
 
 
 def _add_watch_replies(notices: list[WatchReply], effects: list[Effect]) -> None:
-    effects.extend(Answer(notice.token, notice.reply, notice.more) for notice in notices)
+    effects.extend(SendReply(notice.token, notice.reply, notice.more) for notice in notices)
 
 
-INPUTS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]] = {
+INPUT_HANDLERS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]] = {
     Tick: Replica._on_tick,
     FromPeer: Replica._step_raft,
     FromGossip: Replica._on_gossip,

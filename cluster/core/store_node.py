@@ -14,11 +14,11 @@ from typing import Any
 import msgspec
 
 from cluster.core.detect.ready import VerdictChanged
-from cluster.core.detect.verdicts import Detector
+from cluster.core.detect.verdicts import FailureDetector
 from cluster.core.effects import FromGossip, SendGossip
 from cluster.core.errors import UNDECODABLE
 from cluster.core.gossip.machine import Gossip
-from cluster.core.gossip.ready import GossipReady, Heard, SetKey
+from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
 from cluster.core.policy import Policy
 from cluster.core.raft.ready import Froze
@@ -26,17 +26,27 @@ from cluster.core.ringstore import ready as store
 from cluster.core.ringstore.cells import Row
 from cluster.core.ringstore.machine import RingStore
 from cluster.core.ringstore.messages import Reply
-from cluster.core.ringstore.ring import Member, Ring, Standing
+from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.ringstore.shadow import ShadowRound
-from cluster.core.ringstore.topology import GONE, GOT, RING
-from cluster.core.types import Dice, Micros, NodeId
+from cluster.core.ringstore.topology import REMOVAL_KEY, RING_KEY, STREAMED_KEY
+from cluster.core.types import Micros, NodeId, Rng
 
-StoreNodeInput = store.Tick | store.Heard | store.Asked | store.Persisted | store.Named | FromGossip | Froze
-StoreNodeEffect = store.Send | store.Persist | store.Answer | store.Trace | store.GaveUp | SendGossip | VerdictChanged
+RingStoreNodeInput = (
+    store.Tick
+    | store.MessageReceived
+    | store.RequestReceived
+    | store.Persisted
+    | store.SeedsDiscovered
+    | FromGossip
+    | Froze
+)
+RingStoreNodeEffect = (
+    store.Send | store.Persist | store.SendReply | store.Trace | store.GaveUp | SendGossip | VerdictChanged
+)
 _member_decoder = msgspec.json.Decoder(Member)
 
 
-class StoreNode:
+class RingStoreNode:
     """The state machine of one ring store node.
 
     `ring` holds the members known from the incident spec or from disk, including this node. `life` is the generation
@@ -49,7 +59,7 @@ class StoreNode:
         node: NodeId,
         ring: Ring,
         policy: Policy,
-        dice: Dice,
+        dice: Rng,
         life: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, store.Hint] | None = None,
@@ -58,7 +68,7 @@ class StoreNode:
         self.node = node
         self.store = RingStore(node, ring, policy.ringstore, dice, life, rows, hints)
         self.gossip = Gossip(node, ring, life, policy.gossip, dice)
-        self.detector = Detector(policy.detect, [member for member in ring if member != node])
+        self.detector = FailureDetector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
         # The gossiped ring entries that were already passed to the store, by (author, key).
         self._ring_entries_seen: dict[tuple[NodeId, str], str] = {}
@@ -71,9 +81,9 @@ class StoreNode:
             return self._shadow.deadline()
         return min(self.store.deadline(), self.gossip.deadline(), self.detector.deadline())
 
-    def handle(self, input: StoreNodeInput, now: Micros, wall: Micros) -> list[StoreNodeEffect]:
+    def handle(self, input: RingStoreNodeInput, now: Micros, wall: Micros) -> list[RingStoreNodeEffect]:
         """Process one input and return its effects, which the caller must perform in order."""
-        effects: list[StoreNodeEffect] = []
+        effects: list[RingStoreNodeEffect] = []
         if self._shadow is None:
             _INPUTS[type(input)](self, input, now, wall, effects)
         else:
@@ -84,28 +94,35 @@ class StoreNode:
         return node == self.node or self.detector.alive(node)
 
     def _handle_in_shadow_round(
-        self, shadow: ShadowRound, input: StoreNodeInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+        self,
+        shadow: ShadowRound,
+        input: RingStoreNodeInput,
+        now: Micros,
+        wall: Micros,
+        effects: list[RingStoreNodeEffect],
     ) -> None:
         """Process an input during the shadow round, and start serving once the round succeeds."""
         match input:
             case store.Tick():
                 effects += shadow.tick(now)
-            case store.Heard(sender=sender, message=message):
-                effects += shadow.heard(sender, message, now)
-            case store.Named(seeds=seeds):
-                effects += shadow.named(seeds, now)
-            case store.Asked(token=token):
-                effects.append(store.Answer(token, Reply("fail", "this node has not found the others yet")))
+            case store.MessageReceived(sender=sender, message=message):
+                effects += shadow.on_message(sender, message, now)
+            case store.SeedsDiscovered(seeds=seeds):
+                effects += shadow.on_seeds(seeds, now)
+            case store.RequestReceived(token=token):
+                effects.append(store.SendReply(token, Reply("fail", "this node has not found the others yet")))
             case _:
                 pass
         if shadow.up:
             self._shadow = None
-            self._step_store(store.RingHeard(tuple(shadow.found.items())), now, wall, effects)
+            self._step_store(store.RingUpdate(tuple(shadow.found.items())), now, wall, effects)
             self._tick(store.Tick(), now, wall, effects)
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
-    def _step_store(self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _step_store(
+        self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+    ) -> None:
         for effect in self.store.step(input, now, wall):
             if isinstance(effect, store.Publish):
                 text = msgspec.json.encode(effect.member).decode()
@@ -113,41 +130,43 @@ class StoreNode:
             else:
                 effects.append(effect)
 
-    def _tick(self, input: store.Tick, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _tick(self, input: store.Tick, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
         if now >= self.gossip.deadline():
-            if (self.node, RING) not in self._ring_entries_seen:
-                self._ring_entries_seen[self.node, RING] = self._own_member_text
+            if (self.node, RING_KEY) not in self._ring_entries_seen:
+                self._ring_entries_seen[self.node, RING_KEY] = self._own_member_text
                 self._process_gossip_ready(
-                    self.gossip.step(SetKey(RING, self._own_member_text), now), now, wall, effects
+                    self.gossip.step(SetKey(RING_KEY, self._own_member_text), now), now, wall, effects
                 )
             self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, wall, effects)
         self._check_detector(now, wall, effects)
         if now >= self.store.deadline():
             self._step_store(input, now, wall, effects)
 
-    def _on_gossip(self, input: FromGossip, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        self._process_gossip_ready(self.gossip.step(Heard(input.sender, input.message), now), now, wall, effects)
+    def _on_gossip(self, input: FromGossip, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        self._process_gossip_ready(
+            self.gossip.step(GossipReceived(input.sender, input.message), now), now, wall, effects
+        )
 
-    def _on_pause(self, input: Froze, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
-        self.detector.froze(input.gap_us, now)
+    def _on_pause(self, input: Froze, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        self.detector.record_local_pause(input.gap_us, now)
 
     def _on_seeds_discovered(
-        self, input: store.Named, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+        self, input: store.SeedsDiscovered, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
         """Ignore new seeds, which matter only during the shadow round."""
 
     # ---- gossip and detection -----------------------------------------------------------------------------------
 
     def _process_gossip_ready(
-        self, ready: GossipReady, now: Micros, wall: Micros, effects: list[StoreNodeEffect]
+        self, ready: GossipReady, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
     ) -> None:
         effects += [SendGossip(to, message) for to, message in ready.sends]
         for subject in ready.evidence:
-            self.detector.heard(subject, now)
+            self.detector.record_heartbeat(subject, now)
         self._sync_ring_from_gossip(now, wall, effects)
         self._check_detector(now, wall, effects)
 
-    def _check_detector(self, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _check_detector(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
         """Run the failure detector if it is due, and pass changed suspicions to gossip and the store."""
         if now < self.detector.deadline():
             return
@@ -158,7 +177,7 @@ class StoreNode:
             self.gossip.set_unreachable(dead)
             self._step_store(store.SuspicionsChanged(dead), now, wall, effects)
 
-    def _sync_ring_from_gossip(self, now: Micros, wall: Micros, effects: list[StoreNodeEffect]) -> None:
+    def _sync_ring_from_gossip(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
         """Pass new ring entries from other nodes' gossip state to the store."""
         for author in self._others:
             for key, text in self.gossip.keys_of(author).items():
@@ -174,31 +193,35 @@ class StoreNode:
         the views of the ring would never converge. A node that is not serving accepts its own removal from any author,
         because its list of members may be stale.
         """
-        member = self.store.placement.ring[author].standing in (Standing.NORMAL, Standing.LEAVING)
-        return member or not key.startswith(GONE) or (key == f"{GONE}/{self.node}" and not self.store.serves)
+        member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
+        return (
+            member or not key.startswith(REMOVAL_KEY) or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.serves)
+        )
 
     def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
         kind, _, node = key.partition("/")
-        if kind not in (RING, GONE, GOT):
+        if kind not in (RING_KEY, REMOVAL_KEY, STREAMED_KEY):
             return
         try:
             member = _member_decoder.decode(text)
         except UNDECODABLE:
             return  # a correct node never gossips a malformed entry
-        if kind == RING:
-            yield store.RingHeard(((author, member),))
-        elif kind == GOT:
-            yield store.GainFetched(author, node, member.epoch)
+        if kind == RING_KEY:
+            yield store.RingUpdate(((author, member),))
+        elif kind == STREAMED_KEY:
+            yield store.RangesStreamed(author, node, member.epoch)
         else:
-            yield store.RingHeard(((node, member),))
+            yield store.RingUpdate(((node, member),))
 
 
-_INPUTS: dict[type[StoreNodeInput], Callable[[StoreNode, Any, Micros, Micros, list[StoreNodeEffect]], None]] = {
-    store.Tick: StoreNode._tick,
-    store.Heard: StoreNode._step_store,
-    store.Asked: StoreNode._step_store,
-    store.Persisted: StoreNode._step_store,
-    store.Named: StoreNode._on_seeds_discovered,
-    FromGossip: StoreNode._on_gossip,
-    Froze: StoreNode._on_pause,
+_INPUTS: dict[
+    type[RingStoreNodeInput], Callable[[RingStoreNode, Any, Micros, Micros, list[RingStoreNodeEffect]], None]
+] = {
+    store.Tick: RingStoreNode._tick,
+    store.MessageReceived: RingStoreNode._step_store,
+    store.RequestReceived: RingStoreNode._step_store,
+    store.Persisted: RingStoreNode._step_store,
+    store.SeedsDiscovered: RingStoreNode._on_seeds_discovered,
+    FromGossip: RingStoreNode._on_gossip,
+    Froze: RingStoreNode._on_pause,
 }

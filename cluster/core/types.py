@@ -28,8 +28,8 @@ DATAGRAM_BYTES_MAX = 16 * 1024
 APPEND_ENTRIES_MAX = 512
 APPEND_BYTES_MAX = 1024 * 1024
 # Snapshots are sent in chunks so that they do not delay heartbeats: chunk size, and chunks in flight per follower.
-SNAPSHOT_PIECE_BYTES = 256 * 1024
-SNAPSHOT_PIECES_MAX = 4
+SNAPSHOT_CHUNK_BYTES = 256 * 1024
+SNAPSHOT_CHUNKS_MAX = 4
 # The largest snapshot that a follower buffers in memory.
 SNAPSHOT_BYTES_MAX = 512 * 1024 * 1024
 # A leader replies "overloaded" beyond this backlog: minutes of load at demo rates, milliseconds in a benchmark.
@@ -51,7 +51,7 @@ class Role(StrEnum):
     OBSERVER = "observer"  # takes part in gossip but is not a Raft member
 
 
-class Dice(Protocol):
+class Rng(Protocol):
     """A random number generator: `random.Random` in a node process, or a seeded stream in the simulator."""
 
     def random(self) -> float: ...

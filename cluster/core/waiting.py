@@ -15,7 +15,7 @@ Token = int
 WaitingRead = tuple[Token, Read]
 
 
-class Proposals:
+class PendingProposals:
     """Maps log indexes to the clients that wait for them, during one leader term.
 
     Each batch is stored as one run of consecutive indexes. Runs are in index order, and each token is returned once.
@@ -35,7 +35,7 @@ class Proposals:
         self._runs.append((first, tokens))
         self._count += len(tokens)
 
-    def settle(self, first: int, replies: Sequence[Reply]) -> Iterable[tuple[Token, Reply]]:
+    def resolve(self, first: int, replies: Sequence[Reply]) -> Iterable[tuple[Token, Reply]]:
         """Remove the clients whose entries were applied, and pair each with its reply. `replies` starts at `first`."""
         runs = self._runs
         if runs and runs[0][0] == first and len(runs[0][1]) == len(replies):  # fast path: exactly one run

@@ -56,7 +56,7 @@ class Lease(msgspec.Struct, frozen=True, kw_only=True):
         return MEMORY_LOST if isinstance(self.command, model.Crash) else ""
 
 
-class Leases:
+class LeaseTable:
     """The table of active leases. It does no I/O: the caller supplies the time and acts on the results."""
 
     def __init__(self) -> None:
@@ -94,7 +94,7 @@ class Leases:
             return None
         return min((lease.until_us for lease in self._leases.values() if lease.until_us), default=None)
 
-    def due(self, now: Micros) -> tuple[Lease, ...]:
+    def expired(self, now: Micros) -> tuple[Lease, ...]:
         """Return the expired leases in deadline order, so that they are logged in order after a stall."""
         if self._frozen_since is not None:
             return ()
@@ -104,7 +104,7 @@ class Leases:
     def newest_of(self, seat: str) -> Lease | None:
         return next((lease for lease in reversed(self._leases.values()) if lease.by == seat), None)
 
-    def meant(self, heal: model.Heal) -> tuple[Lease, ...]:
+    def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
         """Return the leases that a resolved `heal` ends. Raises `UsageError` for an id that is not active."""
         if not heal.ids and not heal.targets:
             return self.active()

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from cluster.core.types import Dice, Micros, NodeId, node_number, sorted_by_number
+from cluster.core.types import Micros, NodeId, Rng, node_number, sorted_by_number
 
 
 class LinkFault(msgspec.Struct, frozen=True, array_like=True):
@@ -63,7 +63,7 @@ DRIFT_MAX = 100.0
 PASS = Decision(delays_us=(0,))
 
 
-def decide(fault: LinkFault | None, size_bytes: int, dice: Dice) -> Decision:
+def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
     """Decide whether a message on this link is dropped, duplicated or delayed."""
     if fault is None:
         return PASS
@@ -73,7 +73,7 @@ def decide(fault: LinkFault | None, size_bytes: int, dice: Dice) -> Decision:
     return Decision(delays_us=tuple(_delay(fault, dice) for _ in range(copies)), blame=fault.lease)
 
 
-def _delay(fault: LinkFault, dice: Dice) -> Micros:
+def _delay(fault: LinkFault, dice: Rng) -> Micros:
     delay = fault.delay_us
     if fault.jitter_us:
         delay += dice.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
@@ -152,7 +152,7 @@ def plan_for_node(plan: FaultPlan, node: NodeId) -> FaultPlan:
     )
 
 
-def sides_of(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[NodeId, ...], ...]:
+def partition_sides(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[NodeId, ...], ...]:
     """Return the connected components of the network, largest first. There is one if it is not partitioned.
 
     Two nodes count as connected unless both directions are blocked, so a one-way partition does not separate them.

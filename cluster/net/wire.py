@@ -25,7 +25,7 @@ from cluster.core.kv.ops import Operation, Reply
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES, Codec
-from cluster.telemetry.control import ControlMessage, Heard, History, HistoryLine
+from cluster.telemetry.control import ControlMessage, EventBatch, History, HistoryLine
 from cluster.telemetry.events import Event
 
 WIRE_VERSION = 1
@@ -91,12 +91,12 @@ HANDSHAKE: Codec[Handshake] = Codec(Handshake)
 _DATAGRAM: msgspec.msgpack.Decoder[GossipDatagram] = msgspec.msgpack.Decoder(GossipDatagram)
 
 
-def heard_frames(events: tuple[Event, ...]) -> list[bytes]:
-    """Encode events in order as one `Heard` frame, or as several if one would be too large (big fault plans)."""
-    return _encode_in_frames(Heard, events)
+def encode_event_frames(events: tuple[Event, ...]) -> list[bytes]:
+    """Encode events in order as one `EventBatch` frame, or as several if one would be too large (big fault plans)."""
+    return _encode_in_frames(EventBatch, events)
 
 
-def history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
+def encode_history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
     """Encode history lines in order as one `History` frame, or as several if one would be too large."""
     return _encode_in_frames(lambda some: History(some, ()), lines)
 
@@ -111,7 +111,7 @@ def _encode_in_frames(message: Callable[[tuple[Item, ...]], Any], items: tuple[I
     return _encode_in_frames(message, items[:middle]) + _encode_in_frames(message, items[middle:])
 
 
-def replies_in(body: bytes) -> tuple[ClientReply, ...]:
+def decode_replies(body: bytes) -> tuple[ClientReply, ...]:
     """Decode the replies in a frame from a node. Raise `ProtocolError` for any other message."""
     message = CLIENT.decode_body(body)
     if isinstance(message, ClientReplies):
@@ -149,7 +149,7 @@ def _mac(secret: bytes, nonce: bytes, kind: str, name: str, epoch: int) -> bytes
     return hashlib.blake2b(material, key=secret, digest_size=TAG_BYTES).digest()
 
 
-def seal(secret: bytes, datagram: GossipDatagram) -> bytes:
+def encode_datagram(secret: bytes, datagram: GossipDatagram) -> bytes:
     """Encode and sign a datagram. Raise `ProtocolError` if it exceeds `DATAGRAM_BYTES_MAX`."""
     body = _encoder.encode(datagram)
     if len(body) + TAG_BYTES > DATAGRAM_BYTES_MAX:
@@ -157,7 +157,7 @@ def seal(secret: bytes, datagram: GossipDatagram) -> bytes:
     return hashlib.blake2b(body, key=secret, digest_size=TAG_BYTES).digest() + body
 
 
-def unseal(secret: bytes, data: bytes) -> GossipDatagram:
+def decode_datagram(secret: bytes, data: bytes) -> GossipDatagram:
     """Verify and decode a datagram. Raise `ProtocolError` if it is malformed or not signed with the run's secret."""
     if len(data) > DATAGRAM_BYTES_MAX:
         raise ProtocolError("datagram too large")

@@ -37,7 +37,7 @@ class ClientPort:
         """Create the session of an authenticated client."""
         return ClientSession(self, transport)
 
-    def ask(self, session: ClientSession, requests: list[wire.ClientRequest]) -> None:
+    def submit(self, session: ClientSession, requests: list[wire.ClientRequest]) -> None:
         """Queue the requests from one socket read, and reject those that exceed a limit."""
         accepted_requests: list[FromClient] = []
         room = self._inbox.room
@@ -62,7 +62,7 @@ class ClientPort:
 
     def _enqueue_requests(self, requests: list[FromClient]) -> None:
         if requests:
-            self._inbox.clients(requests)
+            self._inbox.add_requests(requests)
 
     def _reject(self, session: ClientSession, request: wire.ClientRequest, *, full: bool) -> None:
         if session.inflight >= INFLIGHT_MAX:
@@ -71,7 +71,7 @@ class ClientPort:
             error = "this request id is that of an open watch"
         else:
             assert full, "no other rejection reason exists"
-            self._inbox.refused()
+            self._inbox.count_rejection()
             error = "overloaded"
         if not session.replies:
             self._sessions_to_flush[session] = None
@@ -83,9 +83,9 @@ class ClientPort:
         if token is not None:
             if isinstance(order, Unwatch):
                 session.watches[order.watch] = None  # cancel only once; the id stays reserved until the watch ends
-            self._inbox.watch(token, order)
+            self._inbox.add_watch_command(token, order)
 
-    def answer(self, token: int, reply: Reply, more: bool = False) -> None:
+    def reply(self, token: int, reply: Reply, more: bool = False) -> None:
         """Buffer a reply until `flush`, or drop it if the client has left. `more` keeps the request open."""
         entry = self._open.get(token) if more else self._open.pop(token, None)
         if entry is not None:
@@ -110,7 +110,7 @@ class ClientPort:
         self._sessions_to_flush.pop(session, None)
         for request_id, token in session.watches.items():
             if token is not None:
-                self._inbox.watch(token, Unwatch(request_id))
+                self._inbox.add_watch_command(token, Unwatch(request_id))
         if session.inflight:
             self._open = {token: entry for token, entry in self._open.items() if entry[0] is not session}
 
@@ -126,7 +126,7 @@ class ClientSession:
         self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
-        self._port.ask(self, wire.REQUEST.decode_bodies(bodies))
+        self._port.submit(self, wire.REQUEST.decode_bodies(bodies))
         if len(self.replies) > INFLIGHT_MAX:
             self.flush()  # under a flood, rejections must not accumulate until the step ends
 

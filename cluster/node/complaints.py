@@ -11,7 +11,7 @@ from cluster.core.types import SECOND, Micros
 LINE_BYTES_MAX: Final = 300
 
 
-class Complaints:
+class WarningLog:
     """Counts warnings by kind, and passes at most one line per second to `tell`, with the number suppressed."""
 
     def __init__(self, tell: Callable[[str], None], clock: Callable[[], Micros]) -> None:

@@ -21,25 +21,25 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX, MS, Micros, NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.failures import NoSupervisor
+from cluster.node.failures import SupervisorUnreachable
 from cluster.telemetry.control import (
     Batch,
-    Caught,
+    BreakpointReached,
     ControlMessage,
-    GoOn,
     Hello,
     MembersChanged,
     NodeOrder,
-    Obeyed,
-    RecordTurns,
+    OrderResult,
+    ResumeNodes,
+    SetBreakpoints,
     SetPlan,
     SetPolicy,
-    StopAt,
-    Turns,
+    SetTracing,
+    TraceBatch,
 )
 from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
-MessageToNode = SetPlan | SetPolicy | RecordTurns | StopAt | GoOn | NodeOrder | MembersChanged
+MessageToNode = SetPlan | SetPolicy | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
 URGENT_MAX: Final = 4_096
 BATCH_MAX: Final = 256
 # The longest time that checker evidence is buffered.
@@ -73,12 +73,12 @@ class ControlLink(asyncio.Protocol):
 
     # ---- telemetry
 
-    def urgent(self, event: NodeEvent) -> None:
+    def queue_event(self, event: NodeEvent) -> None:
         """Queue an event for the next `flush` or `flush_if_due`."""
         self._has_urgent_event = True
-        self.evidence(event)
+        self.queue_evidence(event)
 
-    def evidence(self, event: NodeEvent) -> None:
+    def queue_evidence(self, event: NodeEvent) -> None:
         """Queue an event that may be delayed by up to `EVIDENCE_US`."""
         if len(self._urgent) >= URGENT_MAX:
             self._events_dropped += 1
@@ -86,7 +86,7 @@ class ControlLink(asyncio.Protocol):
             return
         self._urgent.append(event)
 
-    def periodic(self, state: NodeState) -> None:
+    def queue_state(self, state: NodeState) -> None:
         """Queue the newest state, replacing one that has not been sent."""
         if self._state is not None:
             self.telemetry_lost += 1
@@ -108,15 +108,15 @@ class ControlLink(asyncio.Protocol):
         while not self._is_buffer_full and (self._urgent or self._state is not None or self._events_dropped):
             self._write(Batch(tuple(self._next_events())))
 
-    def turns(self, body: bytes) -> None:
+    def send_step_reports(self, body: bytes) -> None:
         """Send encoded step reports immediately. Count them as missed if they are too large or the buffer is full."""
         if self._is_buffer_full or len(body) > _STEP_REPORTS_BYTES_MAX:
             self._step_reports_missed += 1
             return
-        self._write(Turns(self._node, body, self._step_reports_missed))
+        self._write(TraceBatch(self._node, body, self._step_reports_missed))
         self._step_reports_missed = 0
 
-    def caught(self, caught: Caught) -> None:
+    def report_breakpoint(self, caught: BreakpointReached) -> None:
         """Report a breakpoint hit immediately, because the other nodes keep running until the supervisor knows."""
         self._write(caught)
 
@@ -137,14 +137,14 @@ class ControlLink(asyncio.Protocol):
         if self._transport is not None and not self._transport.is_closing():
             self._transport.write(wire.CONTROL.encode(message))
 
-    def obeyed(self, request: int, refused: str, passing: bool) -> None:
+    def send_command_result(self, request: int, refused: str, passing: bool) -> None:
         """Send the result of a command immediately, after the events that it caused."""
         self.flush()
-        self._write(Obeyed(request, refused, passing))
+        self._write(OrderResult(request, refused, passing))
 
     # ---- the connection
 
-    def greet(self, epoch: int) -> None:
+    def send_hello(self, epoch: int) -> None:
         """Send the first frame, which identifies this node."""
         self._write(Hello("node", self._node, epoch))
 
@@ -198,5 +198,5 @@ async def connect(link: ControlLink, path: str, epoch: int) -> None:
     try:
         await asyncio.get_running_loop().create_unix_connection(lambda: link, path)
     except OSError as error:
-        raise NoSupervisor(f"control socket {path}: {error.strerror or error}") from error
-    link.greet(epoch)
+        raise SupervisorUnreachable(f"control socket {path}: {error.strerror or error}") from error
+    link.send_hello(epoch)

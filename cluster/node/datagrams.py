@@ -13,7 +13,7 @@ from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
 from cluster.net import wire
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.listener import Identity
 from cluster.runtime.platform import allow_datagram_size
 
@@ -21,7 +21,7 @@ from cluster.runtime.platform import allow_datagram_size
 BUFFER_BYTES_MAX: Final = 256 * 1024
 
 
-class DatagramOut(Protocol):
+class DatagramSender(Protocol):
     """The common interface of asyncio and uvloop datagram transports. The abstract class lacks the buffer size."""
 
     def sendto(self, data: bytes, addr: tuple[str, int]) -> None: ...
@@ -30,27 +30,27 @@ class DatagramOut(Protocol):
     def abort(self) -> None: ...
 
 
-class Datagrams(asyncio.DatagramProtocol):
+class GossipEndpoint(asyncio.DatagramProtocol):
     """The node's UDP endpoint. `hear(sender, message)` receives authenticated messages addressed to this node."""
 
     def __init__(
-        self, identity: Identity, hear: Callable[[NodeId, GossipMessage], None], complaints: Complaints
+        self, identity: Identity, hear: Callable[[NodeId, GossipMessage], None], complaints: WarningLog
     ) -> None:
         self.overflowed = 0
         self._identity = identity
         self._deliver_message = hear
         self._warnings = complaints
-        self._transport: DatagramOut | None = None
+        self._transport: DatagramSender | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         # Not asserted by type: uvloop's datagram transport is not an `asyncio.DatagramTransport`.
-        self._transport = cast(DatagramOut, transport)
+        self._transport = cast(DatagramSender, transport)
         allow_datagram_size(transport.get_extra_info("socket"), DATAGRAM_BYTES_MAX)
 
     def seal(self, to: NodeId, message: GossipMessage) -> bytes:
         """Encode and sign a datagram for `to`. Raises `ProtocolError` if it is too large."""
         me = self._identity
-        return wire.seal(me.secret, wire.GossipDatagram(me.node, to, me.epoch, message))
+        return wire.encode_datagram(me.secret, wire.GossipDatagram(me.node, to, me.epoch, message))
 
     def send(self, to: NodeId, data: bytes) -> None:
         """Send a signed datagram, or drop and count it if the buffer is full."""
@@ -64,7 +64,7 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def datagram_received(self, data: bytes, address: object) -> None:
         try:
-            datagram = wire.unseal(self._identity.secret, data)
+            datagram = wire.decode_datagram(self._identity.secret, data)
         except ProtocolError as error:
             self._warnings.add("garbage", f"datagram ignored: {error}")
             return

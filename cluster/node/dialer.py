@@ -10,12 +10,12 @@ import asyncio
 from typing import Final, cast
 
 from cluster.core.errors import ProtocolError
-from cluster.core.types import Dice, NodeId
+from cluster.core.types import NodeId, Rng
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.lane import SendQueue
-from cluster.node.listener import HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT_S, Identity, send_at_once
+from cluster.node.listener import HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT_S, Identity, set_nodelay
 
 BACKOFF_MIN_S: Final = 0.010
 BACKOFF_MAX_S: Final = 0.500
@@ -26,9 +26,9 @@ BUFFER_BYTES_HIGH: Final = 256 * 1024
 class Dialer:
     """Maintains the connection to `peer` for its `SendQueue`."""
 
-    def __init__(self, identity: Identity, peer: NodeId, complaints: Complaints, dice: Dice) -> None:
+    def __init__(self, identity: Identity, peer: NodeId, complaints: WarningLog, dice: Rng) -> None:
         self.peer = peer
-        self.lane = SendQueue()
+        self.send_queue = SendQueue()
         self._identity = identity
         self._warnings = complaints
         self._rng = dice
@@ -48,12 +48,12 @@ class Dialer:
                 await self._pause(backoff_s * (0.5 + self._rng.random()))
                 backoff_s = min(2 * backoff_s, BACKOFF_MAX_S)
         finally:
-            self.lane.ended()
+            self.send_queue.disconnect()
 
     async def _attempt(self) -> bool:
         """Run one connection until it closes. Return whether the peer accepted the handshake."""
         loop = asyncio.get_running_loop()
-        link = Link(self, self._identity, self._warnings)
+        link = OutboundConnection(self, self._identity, self._warnings)
         self._redial_requested.clear()
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
@@ -74,10 +74,10 @@ class Dialer:
             return
 
 
-class Link(asyncio.Protocol):
+class OutboundConnection(asyncio.Protocol):
     """One connection of a `Dialer`. It performs the connecting side of the handshake."""
 
-    def __init__(self, dialer: Dialer, identity: Identity, complaints: Complaints) -> None:
+    def __init__(self, dialer: Dialer, identity: Identity, complaints: WarningLog) -> None:
         self._dialer = dialer
         self._identity = identity
         self._warnings = complaints
@@ -90,7 +90,7 @@ class Link(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
         transport.set_write_buffer_limits(high=BUFFER_BYTES_HIGH)
-        send_at_once(transport)
+        set_nodelay(transport)
         self._deadline = asyncio.get_running_loop().call_later(HANDSHAKE_TIMEOUT_S, transport.abort)
 
     def data_received(self, data: bytes) -> None:
@@ -103,17 +103,17 @@ class Link(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         if self.accepted:
-            self._dialer.lane.full = True
+            self._dialer.send_queue.full = True
 
     def resume_writing(self) -> None:
         if self.accepted:
-            self._dialer.lane.full = False
-            self._dialer.lane.flush()
+            self._dialer.send_queue.full = False
+            self._dialer.send_queue.flush()
 
     def connection_lost(self, error: Exception | None) -> None:
         self._cancel_deadline()
         if self.accepted:
-            self._dialer.lane.ended()
+            self._dialer.send_queue.disconnect()
         if not self.gone.done():
             self.gone.set_result(None)
 
@@ -125,7 +125,7 @@ class Link(asyncio.Protocol):
         elif isinstance(message, wire.Accepted) and not self.accepted and message.name == self._dialer.peer:
             self._cancel_deadline()
             self.accepted = True
-            self._dialer.lane.opened(self.transport)
+            self._dialer.send_queue.attach(self.transport)
         else:
             raise ProtocolError(f"unexpected {message} from the port of {self._dialer.peer}")
 

@@ -18,9 +18,8 @@ from typing import Any
 from cluster.causes.patterns import Pattern
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
-from cluster.core.clock import FreezeWatch, NodeClock
+from cluster.core.clock import NodeClock, PauseDetector
 from cluster.core.effects import (
-    Answer,
     Effect,
     FromGossip,
     FromPeer,
@@ -29,26 +28,27 @@ from cluster.core.effects import (
     Report,
     SendGossip,
     SendPeer,
+    SendReply,
 )
-from cluster.core.errors import NotNow, UsageError
+from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, Role
 from cluster.faults.plan import FaultPlan
 from cluster.node.client_port import ClientPort
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.control import ControlLink
 from cluster.node.fault_shim import FaultShim
 from cluster.node.inbox import Inbox, NumberedOrder
-from cluster.node.recorder import Recorder, ReportsFirst, Tell
-from cluster.node.round_trips import RoundTrips
+from cluster.node.recorder import ReportingTransport, ReportSink, StepRecorder
+from cluster.node.round_trips import RttEstimator
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
-from cluster.node.traps import Stands, Traps
+from cluster.node.traps import BreakpointHit, BreakpointInbox
 from cluster.telemetry.events import AppliedMark, ClockGap, FaultHeard, LeaderCommit, NodeState, RoleTaken
-from cluster.telemetry.reports import event_of
-from cluster.telemetry.states import EdgeFigures, state_of
+from cluster.telemetry.reports import to_telemetry_event
+from cluster.telemetry.states import ProcessMetrics, build_node_state
 from cluster.telemetry.turns import RECORD
 
 # With this many proposals pending, a leader writes on the storage thread instead of waiting for its own disk.
@@ -66,7 +66,7 @@ class Driver:
         freeze_gap_us: Micros,
         lab_clock: LabClock,
         shim: FaultShim,
-        complaints: Complaints,
+        complaints: WarningLog,
         control: ControlLink,
         broken: Callable[[BaseException], None],
     ) -> None:
@@ -82,8 +82,8 @@ class Driver:
         self._control = control
         self._on_internal_error = broken
         self._clock = NodeClock(now_us)
-        self._freeze_watch = FreezeWatch(freeze_gap_us, now_us)
-        self._round_trips = RoundTrips()
+        self._freeze_watch = PauseDetector(freeze_gap_us, now_us)
+        self._round_trips = RttEstimator()
         self._loop = asyncio.get_running_loop()
         self._is_step_scheduled = False
         # A new leader sends its state with the election event, in case that event triggers a freeze.
@@ -91,8 +91,8 @@ class Driver:
         self._stopped = True
         self._timer: asyncio.TimerHandle | None = None
         self._timer_due_us: Micros = 0
-        self._recorder: Recorder | None = None
-        self._breakpoints: Traps | None = None
+        self._recorder: StepRecorder | None = None
+        self._breakpoints: BreakpointInbox | None = None
         self._transport: Transport
         self._storage: Storage
 
@@ -134,22 +134,22 @@ class Driver:
             own = self._shim.own
             self._clock.set_fault(own.skew_us, own.drift, now_us)
             self._storage.set_fault(own.disk, own.disk_delay_us)
-        self._control.urgent(FaultHeard(self._replica.node, at_us, self._shim.version))
+        self._control.queue_event(FaultHeard(self._replica.node, at_us, self._shim.version))
         self.wake()
 
-    def retune(self, policy: RaftPolicy) -> None:
+    def set_policy(self, policy: RaftPolicy) -> None:
         """Replace the Raft policy. Call this between steps."""
         self._replica.retune(policy)
         self.wake()
 
-    def record(self, tell: Tell | None, begins: str = RECORD) -> None:
+    def record(self, tell: ReportSink | None, begins: str = RECORD) -> None:
         """Start passing step reports to `tell`, or stop if it is None. Call this between steps.
 
         Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
         both. `begins` is `START` if the process has not run a step yet.
         """
         if self._recorder is not None:
-            self.go_on(lose=False)
+            self.resume(lose=False)
             self._replica = self._recorder.replica
             self._transport = self._recorder.transport
             if self._breakpoints is not None:
@@ -157,28 +157,28 @@ class Driver:
             self._recorder = self._breakpoints = self._shim.lost = self._shim.doubled = None
         if tell is not None:
             now = self._clock.now(self._lab_clock.now(true_us()))
-            self._recorder = recorder = Recorder(self._replica, self._transport, tell, now, begins)
+            self._recorder = recorder = StepRecorder(self._replica, self._transport, tell, now, begins)
             self._replica = recorder  # type: ignore[assignment]
-            self._transport = ReportsFirst(recorder)  # type: ignore[assignment]
-            self._shim.lost = recorder.lost
-            self._shim.doubled = recorder.doubled
+            self._transport = ReportingTransport(recorder)  # type: ignore[assignment]
+            self._shim.lost = recorder.record_drop
+            self._shim.doubled = recorder.record_duplicate
 
-    def stop_at(self, patterns: tuple[Pattern, ...], version: int) -> None:
+    def set_breakpoints(self, patterns: tuple[Pattern, ...], version: int) -> None:
         """Set the breakpoints. They take effect only while steps are being recorded."""
         if self._breakpoints is None and patterns and self._recorder is not None:
-            self._recorder.look()
-            self._breakpoints = Traps(self.inbox, self._recorder)
+            self._recorder.keep_recent_steps()
+            self._breakpoints = BreakpointInbox(self.inbox, self._recorder)
             self.inbox = self._breakpoints  # type: ignore[assignment]
         if self._breakpoints is not None:
             self._breakpoints.patterns = patterns
             self._breakpoints.version = version
 
-    def go_on(self, *, lose: bool) -> None:
+    def resume(self, *, lose: bool) -> None:
         """Resume after a breakpoint. `lose` drops the message at which the node stopped."""
-        if self._breakpoints is not None and self._breakpoints.stands:
-            self._breakpoints.go_on(lose=lose)
+        if self._breakpoints is not None and self._breakpoints.is_stopped:
+            self._breakpoints.resume(lose=lose)
             # This node stopped slightly earlier than the others, which must not count as a process pause.
-            self._freeze_watch.turn(self._lab_clock.now(true_us()))
+            self._freeze_watch.tick(self._lab_clock.now(true_us()))
             self._is_step_scheduled = False
             self.wake()
 
@@ -187,7 +187,7 @@ class Driver:
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         rtt = self._round_trips.smoothed
-        edge = EdgeFigures(
+        edge = ProcessMetrics(
             epoch=self._epoch,
             disk_busy_us=self._storage.busy_us(now_us),
             fsync_us=self._storage.fsync_us(),
@@ -199,7 +199,7 @@ class Driver:
             telemetry_lost=self._control.telemetry_lost,
             skew_us=self._clock.offset_us(now_us),
         )
-        return state_of(self._replica, edge, self._clock.now(now_us), at_us)
+        return build_node_state(self._replica, edge, self._clock.now(now_us), at_us)
 
     # ---- steps
 
@@ -209,10 +209,10 @@ class Driver:
             return
         try:
             self._run_step()
-        except Stands as hit:
+        except BreakpointHit as hit:
             self._is_step_scheduled = True  # makes `wake` a no-op until the node resumes
             self._flush()
-            self._control.caught(hit.caught)
+            self._control.report_breakpoint(hit.caught)
         except Exception as error:  # noqa: BLE001
             # Not swallowed: the callback ends the process with this error.
             self.stop()
@@ -243,10 +243,10 @@ class Driver:
         """Return the node's time and the lab time. If the process was paused, notify the replica first."""
         self._machine_time_us = true_us()
         now_us = self._lab_clock.now(self._machine_time_us)
-        gap_us = self._freeze_watch.turn(now_us)
+        gap_us = self._freeze_watch.tick(now_us)
         now = self._clock.now(now_us)
         if gap_us:
-            self._control.urgent(ClockGap(self._replica.node, self._machine_time_us, gap_us))
+            self._control.queue_event(ClockGap(self._replica.node, self._machine_time_us, gap_us))
             self._perform(self._replica.handle(Froze(gap_us), now), now_us)
         return now, now_us
 
@@ -256,13 +256,13 @@ class Driver:
         self.clients.flush()
         if self._was_just_elected:
             self._was_just_elected = False
-            self._control.periodic(self.state())
+            self._control.queue_state(self.state())
         self._control.flush_if_due(self._machine_time_us)
 
     def _handle(self, input: ReplicaInput | NumberedOrder, now: Micros, now_us: Micros) -> None:
         kind = type(input)
         if kind is FromPeer or kind is FromGossip:
-            self._round_trips.heard(input.sender, input.message, now_us)  # type: ignore[union-attr]
+            self._round_trips.received(input.sender, input.message, now_us)  # type: ignore[union-attr]
         elif kind is Order:
             self._execute_order(input, 0, now, now_us)  # type: ignore[arg-type]
             return
@@ -279,17 +279,17 @@ class Driver:
             self._perform(self._replica.handle(order, now), now_us)
         except UsageError as error:
             rejection = str(error)
-            is_transient = isinstance(error, NotNow)
+            is_transient = isinstance(error, TemporarilyUnavailable)
         if request:
-            self._control.obeyed(request, rejection, is_transient)
+            self._control.send_command_result(request, rejection, is_transient)
         elif rejection:
             self._warnings.add("order", f"{order.verb} rejected: {rejection}")
 
     def _perform(self, effects: list[Effect], now_us: Micros) -> None:
         for effect in effects:
             kind = type(effect)
-            if kind is Answer:  # by far the most frequent
-                self.clients.answer(effect.token, effect.reply, effect.more)  # type: ignore[union-attr]
+            if kind is SendReply:  # by far the most frequent
+                self.clients.reply(effect.token, effect.reply, effect.more)  # type: ignore[union-attr]
             else:
                 _PERFORM[kind](self, effect, now_us)
 
@@ -305,11 +305,11 @@ class Driver:
         self._transport.send_gossip(effect.to, effect.message, now_us)
 
     def _report(self, effect: Report, now_us: Micros) -> None:
-        telemetry_event = event_of(self._replica.node, self._machine_time_us, effect.event)
+        telemetry_event = to_telemetry_event(self._replica.node, self._machine_time_us, effect.event)
         if type(telemetry_event) in _EVIDENCE:
-            self._control.evidence(telemetry_event)  # type: ignore[arg-type]
+            self._control.queue_evidence(telemetry_event)  # type: ignore[arg-type]
         elif telemetry_event is not None:
-            self._control.urgent(telemetry_event)
+            self._control.queue_event(telemetry_event)
             self._was_just_elected |= isinstance(telemetry_event, RoleTaken) and telemetry_event.role == Role.LEADER
 
     # ---- the timer
@@ -323,7 +323,7 @@ class Driver:
         if wait_us == 0:
             self._loop.call_soon(self.wake)
             return
-        wait_us = self._lab_clock.lasts_us(wait_us)
+        wait_us = self._lab_clock.to_machine_duration_us(wait_us)
         due_us = self._machine_time_us + wait_us
         if self._timer is not None:
             if self._timer_due_us <= due_us:
@@ -343,7 +343,7 @@ class Driver:
         now_us = self._lab_clock.now(at_us)
         if self._nothing_due(now_us):
             self._machine_time_us = at_us
-            self._freeze_watch.turn(now_us)
+            self._freeze_watch.tick(now_us)
             self._control.flush_if_due(at_us)
             self._arm_timer(now_us, self._replica.deadline())
         else:

@@ -9,9 +9,9 @@ class StorageFailed(FaultlineError):
     """The data directory or its device cannot be used."""
 
 
-class PortTaken(FaultlineError):
+class PortUnavailable(FaultlineError):
     """The node cannot bind its port."""
 
 
-class NoSupervisor(FaultlineError):
+class SupervisorUnreachable(FaultlineError):
     """The supervisor's control socket or clock page cannot be opened."""

@@ -12,7 +12,7 @@ import heapq
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
-from cluster.core.types import SECOND, Dice, Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, decide
 
 HELD_MESSAGES_MAX: Final = 8_192
@@ -22,8 +22,8 @@ THROTTLE_WAIT_MAX_US: Final[Micros] = 5 * SECOND
 
 Deliver = Callable[[NodeId, bytes], None]
 # (sender, receiver, message or its bytes, reason, fault id), as in the telemetry record of a lost message.
-Lost = Callable[[NodeId, NodeId, Any, str, int], None]
-Doubled = Callable[[NodeId, bytes], None]
+DropCallback = Callable[[NodeId, NodeId, Any, str, int], None]
+DuplicateCallback = Callable[[NodeId, bytes], None]
 
 
 class FaultShim:
@@ -37,13 +37,13 @@ class FaultShim:
         faulty: Whether any outgoing link has a fault. If not, callers may bypass `send`.
     """
 
-    def __init__(self, node: NodeId, dice: Dice) -> None:
+    def __init__(self, node: NodeId, dice: Rng) -> None:
         self.node = node
         self.own = NodeFault(node)
         self.version = 0
         self.dropped: dict[NodeId, int] = {}
-        self.lost: Lost | None = None
-        self.doubled: Doubled | None = None
+        self.lost: DropCallback | None = None
+        self.doubled: DuplicateCallback | None = None
         self._rng = dice
         self.faulty = False
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
@@ -95,7 +95,7 @@ class FaultShim:
             return False
         return True
 
-    def refused(self, source: NodeId, messages: Iterable[Any]) -> None:
+    def report_blocked(self, source: NodeId, messages: Iterable[Any]) -> None:
         """Pass incoming messages that a partition blocked to the drop callback."""
         if self.lost is not None:
             for message in messages:

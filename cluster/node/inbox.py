@@ -25,7 +25,7 @@ MESSAGES_MAX: Final = 8_192
 CLIENTS_MAX: Final = 8_192
 ORDERS_MAX: Final = 64
 # Inputs per queue and step. Limits how long the event loop goes without reading its sockets.
-TURN_MAX: Final = 512
+STEP_INPUTS_MAX: Final = 512
 
 T = TypeVar("T")
 
@@ -64,17 +64,17 @@ class Inbox:
         """The number of client requests that still fit."""
         return CLIENTS_MAX - len(self._clients)
 
-    def clients(self, requests: list[FromClient]) -> None:
+    def add_requests(self, requests: list[FromClient]) -> None:
         """Queue client requests. The caller must check the capacity first, and reject the excess."""
         assert len(requests) <= self.room, "the caller checks for room first"
         self._clients += requests
         self._wake()
 
-    def refused(self) -> None:
+    def count_rejection(self) -> None:
         """Count a client request that was rejected because the queue was full."""
         self.overflowed += 1
 
-    def watch(self, token: int, order: Acknowledge | Unwatch) -> None:
+    def add_watch_command(self, token: int, order: Acknowledge | Unwatch) -> None:
         """Queue a watch command. If the queue is full an acknowledgement is dropped, and the watch ends as too slow."""
         if isinstance(order, Unwatch) or len(self._clients) < CLIENTS_MAX:
             self._clients.append(FromClient(token, order))
@@ -82,7 +82,7 @@ class Inbox:
         else:
             self.overflowed += 1
 
-    def order(self, verb: str, argument: str, request: int = 0) -> None:
+    def add_command(self, verb: str, argument: str, request: int = 0) -> None:
         if len(self._orders) >= ORDERS_MAX:
             self.overflowed += 1
             return
@@ -90,12 +90,12 @@ class Inbox:
         self._orders.append(NumberedOrder(order, request) if request else order)
         self._wake()
 
-    def met(self, nodes: tuple[NodeId, ...]) -> None:
+    def add_known_nodes(self, nodes: tuple[NodeId, ...]) -> None:
         """Queue an updated list of nodes, which includes those added since this node started."""
         self._orders.append(Met(nodes))
         self._wake()
 
-    def durable(self, token: int) -> None:
+    def mark_durable(self, token: int) -> None:
         """Record that all writes up to `token` are durable. Tokens start at 1."""
         self._durable_token = token
         self._wake()
@@ -138,6 +138,6 @@ class Inbox:
 
 def _take_batch(waiting: list[T]) -> list[T]:
     """Remove and return as many items as one step may handle."""
-    taken = waiting[:TURN_MAX]
-    del waiting[:TURN_MAX]
+    taken = waiting[:STEP_INPUTS_MAX]
+    del waiting[:STEP_INPUTS_MAX]
     return taken

@@ -54,14 +54,14 @@ class SendQueue:
             queue.clear()
             self._queued_bytes = 0
 
-    def opened(self, connection: asyncio.Transport) -> None:
+    def attach(self, connection: asyncio.Transport) -> None:
         """Start sending on a connection that the peer has accepted."""
         self._connection = connection
         self.full = False
         self._was_open = True
         self.flush()
 
-    def ended(self) -> None:
+    def disconnect(self) -> None:
         """Abort the connection and discard the queue, so that no stale frame reaches the next connection."""
         if self._connection is not None:
             self._connection.abort()

@@ -20,13 +20,13 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.runtime.platform import set_connection_option
 
 CONNECTIONS_MAX: Final = 512
 # Above this many unauthenticated connections, the oldest is closed. A real peer authenticates within milliseconds and
 # must not be locked out by idle connections.
-UNPROVEN_MAX: Final = 64
+UNAUTHENTICATED_MAX: Final = 64
 HANDSHAKE_TIMEOUT_S: Final = 2.0
 HANDSHAKE_BYTES_MAX: Final = 1_024
 NONCE_BYTES: Final = 16
@@ -64,7 +64,7 @@ OpenSession = Callable[[wire.Proof, asyncio.Transport], Session]
 class ConnectionRegistry:
     """Tracks and limits the connections of one port."""
 
-    def __init__(self, identity: Identity, openers: dict[str, OpenSession], complaints: Complaints) -> None:
+    def __init__(self, identity: Identity, openers: dict[str, OpenSession], complaints: WarningLog) -> None:
         self.identity = identity
         self.openers = openers
         self.complaints = complaints
@@ -73,10 +73,10 @@ class ConnectionRegistry:
         self._closed = False
 
     @property
-    def unproven(self) -> int:
+    def unauthenticated_count(self) -> int:
         return len(self._unproven_connections)
 
-    def enter(self, connection: InboundConnection) -> bool:
+    def register(self, connection: InboundConnection) -> bool:
         """Register a connection, evicting the oldest unauthenticated one if necessary.
 
         Return False if all slots are held by authenticated connections, or if the registry is closed: a connection
@@ -84,32 +84,32 @@ class ConnectionRegistry:
         """
         if self._closed:
             return False
-        if len(self._unproven_connections) >= UNPROVEN_MAX or len(self.connections) >= CONNECTIONS_MAX:
+        if len(self._unproven_connections) >= UNAUTHENTICATED_MAX or len(self.connections) >= CONNECTIONS_MAX:
             self.complaints.add("crowded", "too many connections: closed the oldest unauthenticated one")
             oldest = next(iter(self._unproven_connections), None)
             if oldest is None:
                 return False
-            self.left(oldest)
+            self.unregister(oldest)
             oldest.abort()
         self.connections.add(connection)
         self._unproven_connections[connection] = None
         return True
 
-    def proven(self, connection: InboundConnection) -> None:
+    def mark_authenticated(self, connection: InboundConnection) -> None:
         self._unproven_connections.pop(connection, None)
 
-    def left(self, connection: InboundConnection) -> None:
+    def unregister(self, connection: InboundConnection) -> None:
         self.connections.discard(connection)
         self._unproven_connections.pop(connection, None)
 
-    def hang_up(self) -> None:
+    def abort_all(self) -> None:
         """Abort all connections."""
         for connection in list(self.connections):
             connection.abort()
 
     def close(self) -> None:
         self._closed = True
-        self.hang_up()
+        self.abort_all()
 
 
 class InboundConnection(asyncio.Protocol):
@@ -126,10 +126,10 @@ class InboundConnection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = transport = cast(asyncio.Transport, transport)  # uvloop's transport is not a subclass
-        if not self._registry.enter(self):
+        if not self._registry.register(self):
             self.abort()
             return
-        send_at_once(transport)
+        set_nodelay(transport)
         self._deadline = asyncio.get_running_loop().call_later(HANDSHAKE_TIMEOUT_S, self._proof_timed_out)
         transport.write(wire.HANDSHAKE.encode(wire.Challenge(wire.WIRE_VERSION, self._nonce)))
 
@@ -155,7 +155,7 @@ class InboundConnection(asyncio.Protocol):
             self._session.paused(False)
 
     def connection_lost(self, error: Exception | None) -> None:
-        self._registry.left(self)
+        self._registry.unregister(self)
         self._stop_deadline()
         if self._session is not None:
             self._session.lost()
@@ -180,7 +180,7 @@ class InboundConnection(asyncio.Protocol):
             raise ProtocolError(f"unknown connection type {proof.kind!r}")
         self._session = opener(proof, self._transport)
         self._splitter = FrameSplitter()
-        self._registry.proven(self)
+        self._registry.mark_authenticated(self)
         self._stop_deadline()
         self._transport.write(wire.HANDSHAKE.encode(wire.Accepted(self._registry.identity.node)))
 
@@ -196,7 +196,7 @@ class InboundConnection(asyncio.Protocol):
         self.abort()
 
 
-def send_at_once(transport: asyncio.Transport) -> None:
+def set_nodelay(transport: asyncio.Transport) -> None:
     """Set TCP_NODELAY. Nagle's algorithm would delay a heartbeat until the previous one was acknowledged."""
     connection = transport.get_extra_info("socket")
     if connection is not None and connection.family in (socket.AF_INET, socket.AF_INET6):

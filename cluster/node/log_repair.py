@@ -2,7 +2,7 @@
 
 Invariants:
 - The damaged files are kept under another name.
-- The new log is complete before the damaged one is moved away. After a crash between the two renames, `Segments`
+- The new log is complete before the damaged one is moved away. After a crash between the two renames, `SegmentedLog`
   finishes the repair; otherwise the node would start with no state at all.
 - The node's last vote may be lost, so the new log starts in the term after the last one that is readable.
 """
@@ -17,12 +17,12 @@ from pathlib import Path
 from cluster.core.raft.messages import HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
-from cluster.node.recovered import Recovered
-from cluster.node.salvage import Salvaged, salvage
-from cluster.node.segments import Segments, repaired_log_path
+from cluster.node.recovered import RecoveredState
+from cluster.node.salvage import SalvagedLog, salvage
+from cluster.node.segments import SegmentedLog, repaired_log_path
 
 
-def mend(directory: Path) -> tuple[Salvaged, Path | None]:
+def repair_log(directory: Path) -> tuple[SalvagedLog, Path | None]:
     """Repair a damaged log. Return the readable part and the new path of the damaged files (None if undamaged).
 
     Raises `CorruptLog` if nothing is readable, `NewerFormat` or `StorageFailed`.
@@ -34,7 +34,7 @@ def mend(directory: Path) -> tuple[Salvaged, Path | None]:
         raise StorageFailed(f"{error.filename or directory}: {error.strerror}") from error
 
 
-def _replace_damaged_log(directory: Path, recovered_log: Recovered) -> Path:
+def _replace_damaged_log(directory: Path, recovered_log: RecoveredState) -> Path:
     """Write the repaired log beside the damaged one, swap them, and return the damaged log's new path."""
     unfinished_log = directory.with_name(f"{directory.name}.mending")
     repaired_log = repaired_log_path(directory)
@@ -54,8 +54,8 @@ def _replace_damaged_log(directory: Path, recovered_log: Recovered) -> Path:
     return damaged_log
 
 
-def _write_repaired_log(directory: Path, recovered_log: Recovered) -> None:
-    log = Segments(directory)
+def _write_repaired_log(directory: Path, recovered_log: RecoveredState) -> None:
+    log = SegmentedLog(directory)
     try:
         hard = HardState(recovered_log.hard.term + 1)
         first = recovered_log.base[0] + 1

@@ -19,28 +19,36 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.causes.traps import traps
+from cluster.causes.traps import parse_breakpoints
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver
-from cluster.node.failures import NoSupervisor, PortTaken, StorageFailed
+from cluster.node.failures import PortUnavailable, StorageFailed, SupervisorUnreachable
 from cluster.node.fault_shim import FaultShim
 from cluster.node.listener import Identity
-from cluster.node.recovered import Recovered
-from cluster.node.segments import Segments
+from cluster.node.recovered import RecoveredState
+from cluster.node.segments import SegmentedLog
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
-from cluster.telemetry.control import GoOn, MembersChanged, NodeSpec, RecordTurns, SetPlan, SetPolicy, StopAt
+from cluster.telemetry.control import (
+    MembersChanged,
+    NodeSpec,
+    ResumeNodes,
+    SetBreakpoints,
+    SetPlan,
+    SetPolicy,
+    SetTracing,
+)
 from cluster.telemetry.events import NodeComplaint, NodeReady
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
 from cluster.telemetry.turns import START
 
-EXIT_GOOD = 0
+EXIT_OK = 0
 EXIT_ENVIRONMENT = 4  # disk, port or supervisor cannot be used
 
 
@@ -51,14 +59,14 @@ class Node:
         self.spec = spec
         self.ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self._control = ControlLink(spec.node, self._handle_supervisor_message, hung_up)
-        self._warnings = Complaints(self._report_line, true_us)
+        self._warnings = WarningLog(self._report_line, true_us)
         # Seeded, so that election timeouts and gossip partners are reproducible. Never used for secrets.
         self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
         self._plan = spec.plan
         self._raft_policy = spec.policy.raft
         self._members = dict(spec.members)
         self._is_recording = spec.turns
-        self._stop_at = StopAt(())
+        self._stop_at = SetBreakpoints(())
         self._driver: Driver | None = None
         self._storage: Storage | None = None
         self._transport: Transport | None = None
@@ -74,11 +82,11 @@ class Node:
                 states = tasks.create_task(self._report_states(), name="states")
                 code = await self.ended
                 states.cancel()
-                self._transport.hang_up()
-                if code == EXIT_GOOD and self._storage is not None and self._driver is not None:
+                self._transport.stop_dialing()
+                if code == EXIT_OK and self._storage is not None and self._driver is not None:
                     self._storage.record_commit(self._driver.commit)
             return code
-        except (PortTaken, StorageFailed, CorruptLog, NewerFormat, NoSupervisor) as error:
+        except (PortUnavailable, StorageFailed, CorruptLog, NewerFormat, SupervisorUnreachable) as error:
             self.fail(str(error))
             return EXIT_ENVIRONMENT
         finally:
@@ -92,7 +100,7 @@ class Node:
         spec = self.spec
         await connect(self._control, spec.control_path, spec.epoch)
         lab_clock = _open_lab_clock(spec)
-        segments = Segments(Path(spec.data_dir))
+        segments = SegmentedLog(Path(spec.data_dir))
         recovered = segments.recovered
         shim = FaultShim(spec.node, self._rng)
         replica = self._build_replica(recovered)
@@ -104,12 +112,12 @@ class Node:
             shim=shim,
             complaints=self._warnings,
             control=self._control,
-            broken=self.broken,
+            broken=self.fail_internally,
         )
         self._storage = Storage(
             segments,
-            durable=driver.inbox.durable,
-            complain=lambda text: self.complain("disk", text),
+            durable=driver.inbox.mark_durable,
+            complain=lambda text: self.warn("disk", text),
             failed=lambda why: self.fail(f"{spec.data_dir}: {why}"),
             lab_clock=lab_clock,
         )
@@ -118,16 +126,16 @@ class Node:
         await self._transport.listen()
         driver.start(self._transport, self._storage, self._plan)
         if self._is_recording:
-            driver.record(self._control.turns, START)
-            driver.stop_at(traps(self._stop_at.at), self._stop_at.version)
+            driver.record(self._control.send_step_reports, START)
+            driver.set_breakpoints(parse_breakpoints(self._stop_at.at), self._stop_at.version)
         self._report_ready(recovered, replica)
 
-    def end(self, code: int = EXIT_GOOD) -> None:
+    def end(self, code: int = EXIT_OK) -> None:
         """Make `run` return `code`."""
         if not self.ended.done():
             self.ended.set_result(code)
 
-    def complain(self, kind: str, text: str) -> None:
+    def warn(self, kind: str, text: str) -> None:
         """Count a warning, and report it unless another was reported within the last second."""
         self._warnings.add(kind, text)
 
@@ -140,7 +148,7 @@ class Node:
         self._report_fatal_error(text)
         self.end(EXIT_ENVIRONMENT)
 
-    def broken(self, error: BaseException) -> None:
+    def fail_internally(self, error: BaseException) -> None:
         """Log the traceback of an internal error, report it in one line, and end the node."""
         traceback.print_exception(error, file=sys.stderr)
         self._report_fatal_error(f"internal error: {type(error).__name__}: {error}")
@@ -157,7 +165,7 @@ class Node:
         self._control.close()
         self._driver = self._storage = self._transport = None
 
-    def _build_replica(self, recovered: Recovered) -> Replica:
+    def _build_replica(self, recovered: RecoveredState) -> Replica:
         spec = self.spec
         replica = Replica(
             spec.node,
@@ -181,22 +189,22 @@ class Node:
         elif isinstance(message, SetPolicy):
             self._raft_policy = message.raft
             if self._driver is not None:
-                self._driver.retune(message.raft)
-        elif isinstance(message, RecordTurns):
+                self._driver.set_policy(message.raft)
+        elif isinstance(message, SetTracing):
             self._set_recording(on=message.on)
-        elif isinstance(message, StopAt):
+        elif isinstance(message, SetBreakpoints):
             self._stop_at = message
             if self._driver is not None:
-                self._driver.stop_at(traps(message.at), message.version)
-        elif isinstance(message, GoOn):
+                self._driver.set_breakpoints(parse_breakpoints(message.at), message.version)
+        elif isinstance(message, ResumeNodes):
             if self._driver is not None:
-                self._driver.go_on(lose=self.spec.node in message.lose)
+                self._driver.resume(lose=self.spec.node in message.lose)
         elif isinstance(message, MembersChanged):
             self._members.update(message.members)
             if self._driver is not None:
-                self._driver.inbox.met(tuple(message.members))
+                self._driver.inbox.add_known_nodes(tuple(message.members))
         elif self._driver is not None:
-            self._driver.inbox.order(message.verb, message.argument, message.request)
+            self._driver.inbox.add_command(message.verb, message.argument, message.request)
 
     def _set_plan(self, plan: FaultPlan) -> None:
         """Keep the newest plan. One that arrives during startup is applied when the driver starts."""
@@ -208,13 +216,13 @@ class Node:
     def _set_recording(self, *, on: bool) -> None:
         """Start or stop recording steps. Repeating the current setting has no effect."""
         if self._driver is not None and on != self._is_recording:
-            self._driver.record(self._control.turns if on else None)
+            self._driver.record(self._control.send_step_reports if on else None)
         self._is_recording = on
 
-    def _report_ready(self, recovered: Recovered, replica: Replica) -> None:
+    def _report_ready(self, recovered: RecoveredState, replica: Replica) -> None:
         spec = self.spec
         if recovered.cut_bytes:
-            self.complain("torn", f"disk: discarded a torn write of {recovered.cut_bytes} bytes")
+            self.warn("torn", f"disk: discarded a torn write of {recovered.cut_bytes} bytes")
         group = None if replica.raft is None else replica.raft.config_at(recovered.committed[0])
         last_index, last_term = recovered.last
         ready = NodeReady(
@@ -228,7 +236,7 @@ class Node:
             *recovered.committed,
             group,
         )
-        self._control.urgent(ready)
+        self._control.queue_event(ready)
 
     async def _report_states(self) -> None:
         """Report the state periodically, with a random phase so that nodes started together do not report at once."""
@@ -236,14 +244,14 @@ class Node:
         interval_s = self.spec.state_interval_us / 1e6
         due = loop.time() + interval_s * self._rng.random()
         while self._driver is not None:
-            self._control.periodic(self._driver.state())
+            self._control.queue_state(self._driver.state())
             self._control.flush()
             due = max(due + interval_s, loop.time())
             await asyncio.sleep(due - loop.time())
 
     def _report_line(self, text: str) -> None:
         """Send a line to the supervisor, then to stderr, whose file may be on the disk that is full."""
-        self._control.urgent(NodeComplaint(self.spec.node, true_us(), text))
+        self._control.queue_event(NodeComplaint(self.spec.node, true_us(), text))
         self._control.flush()
         sys.stderr.write(f"{self.spec.node}: {text}\n")
         sys.stderr.flush()
@@ -258,4 +266,4 @@ def _open_lab_clock(spec: NodeSpec) -> LabClock:
     try:
         return LabClock(spec.clock_path)
     except OSError as error:
-        raise NoSupervisor(f"{spec.clock_path}: {error.strerror or error}") from error
+        raise SupervisorUnreachable(f"{spec.clock_path}: {error.strerror or error}") from error

@@ -21,8 +21,8 @@ from typing import Any, NoReturn
 import msgspec
 
 from cluster.core.errors import UNDECODABLE
-from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_GOOD, Node
-from cluster.processes.limits import refusal
+from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK, Node
+from cluster.processes.limits import describe_limit_error
 from cluster.telemetry.control import NodeSpec
 
 EXIT_USAGE = 2
@@ -53,10 +53,10 @@ async def _run_node(spec: NodeSpec) -> int:
     try:
         return await node.run()
     except Exception as error:  # noqa: BLE001 - reported, logged and reflected in the exit code
-        if why := refusal(error):
+        if why := describe_limit_error(error):
             node.fail(why)
             return EXIT_ENVIRONMENT
-        node.broken(error)
+        node.fail_internally(error)
         return EXIT_DEFECT
 
 
@@ -65,13 +65,13 @@ def _callback_failed(node: Node, context: dict[str, Any]) -> None:
     error = context.get("exception")
     message = str(context.get("message"))
     if isinstance(error, OSError):
-        node.complain("system", f"{message}: {error.strerror or error}")
+        node.warn("system", f"{message}: {error.strerror or error}")
     else:
-        node.broken(error if isinstance(error, BaseException) else RuntimeError(message))
+        node.fail_internally(error if isinstance(error, BaseException) else RuntimeError(message))
 
 
 def _exit_on_hang_up(reason: str) -> None:
-    _exit(EXIT_ENVIRONMENT if reason else EXIT_GOOD, reason)
+    _exit(EXIT_ENVIRONMENT if reason else EXIT_OK, reason)
 
 
 def _exit(code: int, line: str = "") -> NoReturn:
@@ -94,4 +94,4 @@ def loop_factory() -> Callable[[], asyncio.AbstractEventLoop]:
 
 loop_factory()  # imports uvloop once in the zygote, which saves 10 ms per node
 
-__all__ = ["EXIT_DEFECT", "EXIT_ENVIRONMENT", "EXIT_GOOD", "EXIT_USAGE", "loop_factory", "run"]
+__all__ = ["EXIT_DEFECT", "EXIT_ENVIRONMENT", "EXIT_OK", "EXIT_USAGE", "loop_factory", "run"]

@@ -18,26 +18,26 @@ from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId
 from cluster.net import wire
 from cluster.node.transport import Transport
-from cluster.telemetry.changes import Fields, fields_of
+from cluster.telemetry.changes import FieldTracker, read_fields
 from cluster.telemetry.turn_reports import SENT, LossReport, Note, encode_turn_reports, turn_note
-from cluster.telemetry.turns import Turn, input_of
+from cluster.telemetry.turns import Turn, input_kind
 
-Tell = Callable[[bytes], None]
+ReportSink = Callable[[bytes], None]
 
 
-class Recorder:
+class StepRecorder:
     """A proxy for a replica that records each step and passes batches of encoded reports to `tell`."""
 
-    def __init__(self, replica: Replica, transport: Transport, tell: Tell, now: Micros, begins: str) -> None:
+    def __init__(self, replica: Replica, transport: Transport, tell: ReportSink, now: Micros, begins: str) -> None:
         """Record the initial state. `begins` is `START` for a new process and `RECORD` for a running one."""
         self.replica = replica
         self.transport = transport
         self._send_reports = tell
         self._loop = asyncio.get_running_loop()
         self._notes: list[Note | LossReport] = []
-        self._fields = fields_of(replica)
-        self._known = Fields()
-        self.last: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
+        self._fields = read_fields(replica)
+        self._known = FieldTracker()
+        self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
         self._add(turn_note(true_us(), now, begins, self._fields))
 
     def __getattr__(self, name: str) -> Any:
@@ -47,7 +47,7 @@ class Recorder:
         """Call `Replica.handle` and record the step."""
         at_us = true_us()
         effects = self.replica.handle(input, now)
-        fields = fields_of(self.replica)
+        fields = read_fields(self.replica)
         if fields == self._fields:
             if not effects and type(input) is Tick:
                 return effects  # a tick that changed nothing
@@ -60,27 +60,27 @@ class Recorder:
         writes = [effect.token for effect in effects if type(effect) is Persist]
         reports = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
         self._add(turn_note(at_us, now, input, fields, sent, writes, reports))
-        if self.last is not None:
-            self.last.append(self._build_step(input, tuple(reports)))
+        if self.recent_steps is not None:
+            self.recent_steps.append(self._build_step(input, tuple(reports)))
         return effects
 
-    def look(self) -> None:
+    def keep_recent_steps(self) -> None:
         """Start keeping recent steps in memory for breakpoint checks."""
         self._known.changes(self._fields, 0)
-        self.last = []
+        self.recent_steps = []
 
     def _build_step(self, input: ReplicaInput, reports: tuple[RaftEvent, ...]) -> Turn:
         """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
-        took = "" if isinstance(input, FromPeer | FromGossip) else input_of(input)
+        took = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
         return Turn(0, 0, self.replica.node, took, 0, input, self._known.changes(self._fields, 0), (), (), reports)
 
-    def lost(self, sender: NodeId, receiver: NodeId, message: Any, why: str, fault: int) -> None:
+    def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, why: str, fault: int) -> None:
         """Record a message that the fault shim dropped."""
         where = "sender" if sender == self.replica.node else "receiver"
         decoded = wire.decode_sent_message(message) if isinstance(message, bytes) else message
         self._add(LossReport(true_us(), sender, receiver, where, why, fault, decoded))
 
-    def doubled(self, receiver: NodeId, data: bytes) -> None:
+    def record_duplicate(self, receiver: NodeId, data: bytes) -> None:
         """Add a message that the fault shim duplicated to the step that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
         for report in reversed(self._notes):
@@ -101,10 +101,10 @@ class Recorder:
             self._send_reports(encode_turn_reports(notes))
 
 
-class ReportsFirst:
+class ReportingTransport:
     """A proxy for the transport that flushes the recorder before it sends messages."""
 
-    def __init__(self, recorder: Recorder) -> None:
+    def __init__(self, recorder: StepRecorder) -> None:
         self.transport = recorder.transport
         self._recorder = recorder
 

@@ -7,7 +7,7 @@ import msgspec
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 
 
-class Recovered(msgspec.Struct, frozen=True):
+class RecoveredState(msgspec.Struct, frozen=True):
     """The recovered hard state, log and snapshot.
 
     Attributes:

@@ -25,11 +25,11 @@ from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
-from cluster.node.recovered import Recovered
-from cluster.node.salvage import Salvaged, salvage
-from cluster.node.segments import Segments
-from cluster.storage.segment_files import segments_in
-from cluster.storage.snapshot_files import snapshots_in
+from cluster.node.recovered import RecoveredState
+from cluster.node.salvage import SalvagedLog, salvage
+from cluster.node.segments import SegmentedLog
+from cluster.storage.segment_files import list_segments
+from cluster.storage.snapshot_files import list_snapshots
 
 
 class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -58,7 +58,7 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
 
     Raises `UsageError`, `CorruptLog` or `StorageFailed`.
     """
-    if not (segments_in(survivor) or snapshots_in(survivor)):
+    if not (list_segments(survivor) or list_snapshots(survivor)):
         raise UsageError(f"{survivor} is not a node's data directory: it contains no log")
     if target.exists() and any(target.iterdir()):
         raise UsageError(f"{target} is not empty: choose a new directory with --to")
@@ -90,20 +90,20 @@ def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) 
     )
 
 
-def _last_term(recovered_log: Recovered) -> int:
+def _last_term(recovered_log: RecoveredState) -> int:
     if recovered_log.entries:
         return recovered_log.entries[-1].term
     return recovered_log.snapshot.term if recovered_log.snapshot else 0
 
 
-def _read_undamaged_log(survivor: Path) -> Salvaged:
+def _read_undamaged_log(survivor: Path) -> SalvagedLog:
     """Read the log as a starting node does, which rejects any damage."""
-    log = Segments(survivor)
+    log = SegmentedLog(survivor)
     log.close()
-    return Salvaged(log.recovered, (), 0)
+    return SalvagedLog(log.recovered, (), 0)
 
 
-def _rebuild_store(recovered_log: Recovered) -> tuple[Store, int]:
+def _rebuild_store(recovered_log: RecoveredState) -> tuple[Store, int]:
     """Apply the whole log to the snapshot. Return the store and the number of entries applied."""
     store = Store() if recovered_log.snapshot is None else Store.load(recovered_log.snapshot.data)
     first = store.applied + 1
@@ -122,7 +122,7 @@ def _remove_new_directories(target: Path, created: Iterable[Path], is_new_target
 
 
 def _write_initial_log(directory: Path, snapshot: Snapshot, term: int) -> None:
-    log = Segments(directory)
+    log = SegmentedLog(directory)
     first = snapshot.index + 1
     log.append([Persist(1, HardState(term), None, first, (), snapshot, installed=True, keep_from=first)])
     log.close()

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from cluster.core.gossip.messages import Ack, GossipMessage, Syn
-from cluster.core.raft.messages import Append, Appended, RaftMessage
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RaftMessage
 from cluster.core.types import SECOND, Micros, NodeId
 
 # After this long the response counts as lost, and a new sample may start.
@@ -17,7 +17,7 @@ SAMPLE_TIMEOUT_US: Final[Micros] = 5 * SECOND
 _SYN: Final = -1
 
 
-class RoundTrips:
+class RttEstimator:
     """Estimates round-trip times. `smoothed` maps each peer to its estimate in microseconds."""
 
     def __init__(self) -> None:
@@ -28,17 +28,17 @@ class RoundTrips:
     def sent(self, to: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
         """Start a sample for a heartbeat or SYN. Appends with entries are skipped: they include a disk write."""
         kind = type(message)
-        if kind is Append and not message.entries:  # type: ignore[union-attr]
+        if kind is AppendEntries and not message.entries:  # type: ignore[union-attr]
             self._begin_sample((to, False), message.seq, now_us)  # type: ignore[union-attr]
         elif kind is Syn:
             self._begin_sample((to, True), _SYN, now_us)
 
-    def heard(self, sender: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
+    def received(self, sender: NodeId, message: RaftMessage | GossipMessage, now_us: Micros) -> None:
         """Finish the pending sample that this response belongs to, if any."""
         if not self._pending_samples:
             return
         kind = type(message)
-        if kind is Appended:
+        if kind is AppendEntriesResponse:
             self._finish_sample((sender, False), message.seq, now_us)  # type: ignore[union-attr]
         elif kind is Ack:
             self._finish_sample((sender, True), _SYN, now_us)

@@ -17,14 +17,14 @@ import msgspec
 
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.messages import Snapshot
-from cluster.node.recovered import Recovered
-from cluster.node.segments import lock
+from cluster.node.recovered import RecoveredState
+from cluster.node.segments import lock_directory
 from cluster.storage import segment_files, snapshot_files, wal
 from cluster.text.input_files import read_file
 from cluster.text.input_limits import NODE_FILE_BYTES_MAX
 
 
-class Salvaged(msgspec.Struct, frozen=True):
+class SalvagedLog(msgspec.Struct, frozen=True):
     """The readable part of a log.
 
     Attributes:
@@ -32,27 +32,27 @@ class Salvaged(msgspec.Struct, frozen=True):
         last_seen: The highest index found anywhere in the files, whether or not it was recovered.
     """
 
-    recovered_log: Recovered
+    recovered_log: RecoveredState
     damage: tuple[str, ...]
     last_seen: int
 
 
-def salvage(directory: Path) -> Salvaged:
+def salvage(directory: Path) -> SalvagedLog:
     """Lock a log's directory and read as much of the log as is usable.
 
     Raises `CorruptLog` if nothing is usable, `NewerFormat`, `StorageFailed` or `OSError`.
     """
-    directory_fd = lock(directory)
+    directory_fd = lock_directory(directory)
     try:
         return _read_damaged_log(directory)
     finally:
         os.close(directory_fd)
 
 
-def _read_damaged_log(directory: Path) -> Salvaged:
+def _read_damaged_log(directory: Path) -> SalvagedLog:
     damage: list[CorruptLog] = []
     snapshot = _readable_snapshot(directory, damage)
-    paths = segment_files.segments_in(directory)
+    paths = segment_files.list_segments(directory)
     if snapshot is not None and not paths:
         damage.append(segment_files.missing_log_error(directory, snapshot))
     stretches = list(_undamaged_replays(paths, damage))
@@ -62,7 +62,7 @@ def _read_damaged_log(directory: Path) -> Salvaged:
     first_error = None
     for replay, torn_bytes in stretches:
         try:
-            replay.meet(snapshot, str(directory))
+            replay.reconcile(snapshot, str(directory))
         except CorruptLog as error:
             first_error = first_error or error
             continue
@@ -72,13 +72,13 @@ def _read_damaged_log(directory: Path) -> Salvaged:
     if best is None:
         raise first_error or CorruptLog(str(directory), 0, "no part of the log is readable")
     base = best.first_index - 1, best.base_term or 0
-    recovered_log = Recovered(best.hard, best.entries, cut_bytes, snapshot, base, best.committed)
-    return Salvaged(recovered_log, tuple(map(str, damage)), max(last_seen, best.last_index))
+    recovered_log = RecoveredState(best.hard, best.entries, cut_bytes, snapshot, base, best.committed)
+    return SalvagedLog(recovered_log, tuple(map(str, damage)), max(last_seen, best.last_index))
 
 
 def _readable_snapshot(directory: Path, damage: list[CorruptLog]) -> Snapshot | None:
     """Return the newest intact snapshot. An older one may remain if its successor had only just been written."""
-    for path in reversed(snapshot_files.snapshots_in(directory)):
+    for path in reversed(snapshot_files.list_snapshots(directory)):
         try:
             return snapshot_files.decode(read_file(path, NODE_FILE_BYTES_MAX), str(path))
         except CorruptLog as error:

@@ -23,8 +23,8 @@ import msgspec
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
-from cluster.node.recovered import Recovered
-from cluster.node.tail import Tail
+from cluster.node.recovered import RecoveredState
+from cluster.node.tail import SegmentTail
 from cluster.storage import segment_files, snapshot_files, wal
 from cluster.storage.wal_writer import WalWriter
 
@@ -36,27 +36,27 @@ _data = attrgetter("data")
 _DAMAGED_OPTION_HINT: Final = "use --damaged to continue with the readable part of the log"
 
 
-class Segments:
+class SegmentedLog:
     """An open write-ahead log. `recovered` is the state that it held when it was opened."""
 
     def __init__(self, directory: Path) -> None:
         """Lock the directory, replay the log and discard a torn write. Raises `CorruptLog` or `StorageFailed`."""
         self._directory = directory
         _finish_interrupted_repair(directory)
-        self._directory_fd = lock(directory)
-        self._tail: Tail
+        self._directory_fd = lock_directory(directory)
+        self._tail: SegmentTail
         self._header: wal.SegmentHeader  # of the tail
         try:
             os.fsync(self._directory_fd)  # the previous process may have crashed between a rename and its sync
             replay, segments, snapshot = segment_files.read(directory)
             last_term = replay.entries[-1].term if replay.entries else replay.base_term or 0
             origin = wal.Origin(replay.last_index, last_term, replay.hard)
-            needs_reset = replay.meet(snapshot, str(directory))  # may raise, so it runs before any file is changed
+            needs_reset = replay.reconcile(snapshot, str(directory))  # may raise, so it runs before any file is changed
             cut_bytes = self._open_newest_segment(replay, segments, origin)
             self._last_index_before_segment = dict(replay.origins)  # segment -> the last index before it
             self._oldest_segment = replay.oldest or 1
             if needs_reset and snapshot is not None:
-                self._write_and_sync(lambda: self._writer.reset(snapshot.index, snapshot.term))
+                self._write_and_sync(lambda: self._writer.encode_reset(snapshot.index, snapshot.term))
         except CorruptLog as error:
             os.close(self._directory_fd)
             raise CorruptLog(error.path, error.offset, f"{error.reason}; {_DAMAGED_OPTION_HINT}") from error
@@ -67,7 +67,7 @@ class Segments:
             os.close(self._directory_fd)
             raise
         base = replay.first_index - 1, replay.base_term or 0
-        self.recovered = Recovered(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
+        self.recovered = RecoveredState(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
 
     def append(self, persists: Sequence[Persist]) -> None:
         """Write `persists` durably and in order. Unless they contain a snapshot, this takes a single write.
@@ -86,11 +86,11 @@ class Segments:
                 last = persist
         self._write(persists[begin:])
         if last is not None and last.snapshot is not None:
-            snapshot_files.forget_older(self._directory, last.snapshot.index)
+            snapshot_files.delete_older(self._directory, last.snapshot.index)
             self._delete_old_segments(last.keep_from)
 
     def _write(self, persists: Sequence[Persist]) -> None:
-        encode = self._writer.records
+        encode = self._writer.encode_persist
         if len(persists) == 1:
             self._write_and_sync(partial(encode, persists[0]))
         else:
@@ -107,20 +107,20 @@ class Segments:
             return
         if (tail.offset == wal.SEGMENT_HEADER_BYTES and tail.number > 1) or tail.offset + len(data) > tail.size:
             writer.rewind(sequence, origin)
-            data = writer.opening() + encode()
+            data = writer.encode_origin() + encode()
         if tail.offset + len(data) > tail.size:
             finished = self._header
             self._tail = self._create_segment(tail.number + 1, sequence + 1, len(data))
             tail.close()
-            segment_files.mark_followed(segment_files.path_of(self._directory, tail.number), finished)
+            segment_files.mark_followed(segment_files.segment_path(self._directory, tail.number), finished)
         self._last_index_before_segment.setdefault(self._tail.number, origin.last_index)
         self._tail.append(data)
-        writer.all_synced()
+        writer.mark_synced()
 
     def _delete_old_segments(self, keep_from: int) -> None:
         """Delete segments that end before `keep_from`, oldest first and with a sync each, so that no gap appears."""
         while self._last_index_before_segment.get(self._oldest_segment + 1, keep_from) < keep_from:
-            segment_files.path_of(self._directory, self._oldest_segment).unlink()
+            segment_files.segment_path(self._directory, self._oldest_segment).unlink()
             os.fsync(self._directory_fd)
             self._last_index_before_segment.pop(self._oldest_segment, None)
             self._oldest_segment += 1
@@ -161,19 +161,21 @@ class Segments:
         if newest.cut_bytes:
             segment_files.overwrite(newest.path, bytes(newest.cut_bytes), newest.written)
         self._header = newest.header
-        self._tail = Tail(newest.path, replay.segments, newest.size, newest.written)
+        self._tail = SegmentTail(newest.path, replay.segments, newest.size, newest.written)
         return newest.cut_bytes
 
-    def _create_segment(self, number: int, first_sequence: int, room_bytes: int) -> Tail:
+    def _create_segment(self, number: int, first_sequence: int, room_bytes: int) -> SegmentTail:
         """Durably create a segment with room for `room_bytes`. All earlier records must be durable."""
         header = wal.SegmentHeader(number, first_sequence, self._writer.salt)
         path, self._header = segment_files.create(self._directory, self._directory_fd, header, room_bytes)
-        return Tail(path, number, self._header.length, wal.SEGMENT_HEADER_BYTES)
+        return SegmentTail(path, number, self._header.length, wal.SEGMENT_HEADER_BYTES)
 
 
 def has_log(directory: Path) -> bool:
     """Return whether a node started in `directory` would find an existing log."""
-    return bool(segment_files.segments_in(directory)) or bool(segment_files.segments_in(repaired_log_path(directory)))
+    return bool(segment_files.list_segments(directory)) or bool(
+        segment_files.list_segments(repaired_log_path(directory))
+    )
 
 
 def repaired_log_path(directory: Path) -> Path:
@@ -191,7 +193,7 @@ def _finish_interrupted_repair(directory: Path) -> None:
             raise StorageFailed(f"{directory}: {error.strerror}") from error
 
 
-def lock(directory: Path) -> int:
+def lock_directory(directory: Path) -> int:
     """Create and lock `directory`, and return the descriptor that holds the lock. Raises `StorageFailed`."""
     try:
         directory.mkdir(parents=True, exist_ok=True, mode=0o700)

@@ -30,15 +30,15 @@ from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
 from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 
 # Requests per write. The protocol limits the size of each, so this also limits the size of the write.
 GROUP_MAX: Final = 256
 # Requests that are not yet durable. Raft's flow control stays far below this, so reaching it counts as a disk failure.
-WAITING_MAX: Final = 8_192
+PENDING_WRITES_MAX: Final = 8_192
 _SAMPLES = 32
 # After a write on the event loop that takes longer than this, the storage thread takes over for a while.
-QUICK_US: Final = 20_000
+SLOW_WRITE_US: Final = 20_000
 THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000
 
 
@@ -60,7 +60,7 @@ class Storage:
 
     def __init__(
         self,
-        segments: Segments,
+        segments: SegmentedLog,
         durable: Callable[[int], None],
         complain: Callable[[str], None],
         failed: Callable[[str], None],
@@ -86,8 +86,8 @@ class Storage:
 
     def submit(self, persist: Persist, now_us: Micros) -> None:
         """Queue a request for the next `write`. `now_us` is lab time."""
-        if len(self._pending) >= WAITING_MAX:
-            self._on_failure(f"write queue full: {WAITING_MAX} writes are pending")
+        if len(self._pending) >= PENDING_WRITES_MAX:
+            self._on_failure(f"write queue full: {PENDING_WRITES_MAX} writes are pending")
             return
         self._pending.append((persist.token, now_us))
         self._submitted_this_step.append(persist)
@@ -120,7 +120,7 @@ class Storage:
             self._on_failure(error.strerror or str(error))
             return 0
         took_us = true_us() - began_us
-        if took_us > QUICK_US:
+        if took_us > SLOW_WRITE_US:
             self._use_thread_until_us = began_us + took_us + THREAD_AFTER_SLOW_WRITE_US
         self._mark_durable(group[-1].token, took_us)
         return group[-1].token
@@ -207,7 +207,7 @@ class Storage:
                 left_us = began_us + fault.delay_us - clock.now(true_us())
                 if left_us <= 0:
                     return
-                fault.ended.wait(clock.lasts_us(left_us) / 1e6)
+                fault.ended.wait(clock.to_machine_duration_us(left_us) / 1e6)
                 continue
             if fault.mode == "fail":
                 self._call_on_loop(

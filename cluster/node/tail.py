@@ -27,7 +27,7 @@ _BUFFER_BYTES: Final = 64 * 1024
 _NOT_DIRECT: Final = (errno.EINVAL, errno.ENOTSUP, errno.EOPNOTSUPP)
 
 
-class Tail:
+class SegmentTail:
     """The segment being appended to. It has `size` bytes, which are durable before `offset` and zero from there on."""
 
     __slots__ = ("_buffer", "_direct", "fd", "number", "offset", "size")

@@ -15,13 +15,13 @@ from typing import Any, Protocol
 
 from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.types import Dice, Micros, NodeId
+from cluster.core.types import Micros, NodeId, Rng
 from cluster.net import wire
 from cluster.net.framing import Codec
-from cluster.node.complaints import Complaints
-from cluster.node.datagrams import Datagrams
+from cluster.node.complaints import WarningLog
+from cluster.node.datagrams import GossipEndpoint
 from cluster.node.dialer import Dialer
-from cluster.node.failures import PortTaken
+from cluster.node.failures import PortUnavailable
 from cluster.node.fault_shim import FaultShim
 from cluster.node.lane import SendQueue
 from cluster.node.listener import ConnectionRegistry, Identity, InboundConnection, OpenSession
@@ -45,8 +45,8 @@ class Transport:
         shim: FaultShim,
         inbox: MessageReceiver,
         open_client: OpenSession,
-        complaints: Complaints,
-        dice: Dice,
+        complaints: WarningLog,
+        dice: Rng,
         codec: Codec[Any] = wire.PEER,
     ) -> None:
         self.sent = 0
@@ -61,7 +61,7 @@ class Transport:
         self._rng = dice
         self._dialers: dict[NodeId, Dialer] = {}
         self._tasks: asyncio.TaskGroup | None = None
-        self._datagrams = Datagrams(identity, self._on_gossip, complaints)
+        self._datagrams = GossipEndpoint(identity, self._on_gossip, complaints)
         self._server: asyncio.Server | None = None
         self._last_encoded: tuple[Any, bytes] | None = None
         self._queues_to_flush: dict[SendQueue, None] = {}  # an ordered set, in send order
@@ -80,7 +80,7 @@ class Transport:
         except OSError as error:
             self.close()
             what = "is in use" if error.errno == errno.EADDRINUSE else f"cannot be used: {error.strerror}"
-            raise PortTaken(f"{self._identity.node}: port {host}:{port} {what}") from error
+            raise PortUnavailable(f"{self._identity.node}: port {host}:{port} {what}") from error
 
     def dial(self, tasks: asyncio.TaskGroup, peers: Iterable[NodeId]) -> None:
         """Start connecting to `peers`. Other nodes are dialed when the first message is sent to them."""
@@ -102,7 +102,7 @@ class Transport:
         if self._tasks is not None:
             self._dial_tasks.append(self._tasks.create_task(dialer.run(), name=f"dial {dialer.peer}"))
 
-    def hang_up(self) -> None:
+    def stop_dialing(self) -> None:
         """Cancel all dialers."""
         self._tasks = None
         for dial in self._dial_tasks:
@@ -138,11 +138,13 @@ class Transport:
 
     def lost(self) -> int:
         """Return the number of messages dropped by full queues or missing connections, excluding injected faults."""
-        return self._datagrams.overflowed + sum(d.lane.overflowed + d.lane.unconnected for d in self._dialers.values())
+        return self._datagrams.overflowed + sum(
+            d.send_queue.overflowed + d.send_queue.unconnected for d in self._dialers.values()
+        )
 
     def connected(self) -> list[NodeId]:
         """Return the peers to which an outgoing connection is open."""
-        return [peer for peer, dialer in self._dialers.items() if dialer.lane.connected]
+        return [peer for peer, dialer in self._dialers.items() if dialer.send_queue.connected]
 
     def close(self) -> None:
         """Close all sockets without waiting for buffered data."""
@@ -151,10 +153,10 @@ class Transport:
         self._datagrams.close()
         self._registry.close()
         for dialer in self._dialers.values():
-            dialer.lane.ended()
+            dialer.send_queue.disconnect()
 
     def _queue(self, to: NodeId, frame: bytes) -> None:
-        lane = (self._dialers.get(to) or self._dialer_to(to)).lane
+        lane = (self._dialers.get(to) or self._dialer_to(to)).send_queue
         if lane.send(frame):
             self._queues_to_flush[lane] = None
         elif self._shim.lost is not None:
@@ -178,14 +180,14 @@ class Transport:
             self._dialers[sender].redial_now()
         return session
 
-    def peer_heard(self, session: PeerSession, messages: list[Any]) -> None:
+    def receive_from_peer(self, session: PeerSession, messages: list[Any]) -> None:
         """Deliver messages from `session`, unless it was replaced or the link is partitioned."""
         peer = session.peer
         if self._sessions.get(peer) is session and messages:
             if self._shim.admits(peer, len(messages)):
                 self._inbox.peer(peer, messages)
             else:
-                self._shim.refused(peer, messages)
+                self._shim.report_blocked(peer, messages)
 
     def peer_lost(self, session: PeerSession) -> None:
         """Forget a session whose connection has closed."""
@@ -196,7 +198,7 @@ class Transport:
         if self._shim.admits(sender):
             self._inbox.gossip(sender, message)
         else:
-            self._shim.refused(sender, (message,))
+            self._shim.report_blocked(sender, (message,))
 
 
 class PeerSession:
@@ -208,7 +210,7 @@ class PeerSession:
         self._owner = owner
 
     def bodies(self, bodies: list[bytes]) -> None:
-        self._owner.peer_heard(self, self._owner.codec.decode_bodies(bodies))
+        self._owner.receive_from_peer(self, self._owner.codec.decode_bodies(bodies))
 
     def paused(self, paused: bool) -> None:
         """Ignore backpressure, since this session never writes."""

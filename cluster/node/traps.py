@@ -18,27 +18,27 @@ from cluster.causes.patterns import Pattern
 from cluster.causes.traps import stops_after, stops_before
 from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
 from cluster.node.inbox import Inbox, NumberedOrder
-from cluster.node.recorder import Recorder
-from cluster.telemetry.control import Caught
+from cluster.node.recorder import StepRecorder
+from cluster.telemetry.control import BreakpointReached
 
 
-class Stands(Exception):
+class BreakpointHit(Exception):
     """Raised to interrupt a step at a breakpoint. It is not an error."""
 
-    def __init__(self, caught: Caught) -> None:
+    def __init__(self, caught: BreakpointReached) -> None:
         super().__init__("stopped at a breakpoint")
         self.caught = caught
 
 
-class Traps:
+class BreakpointInbox:
     """A proxy for the inbox whose `take` checks breakpoints."""
 
-    def __init__(self, inbox: Inbox, recorder: Recorder) -> None:
+    def __init__(self, inbox: Inbox, recorder: StepRecorder) -> None:
         self.inbox = inbox
         self._recorder = recorder
         self.patterns: tuple[Pattern, ...] = ()
         self.version = 0
-        self.stands = False  # stopped at a breakpoint
+        self.is_stopped = False  # stopped at a breakpoint
         self._stopped_before: FromPeer | FromGossip | None = None  # the message that triggered the last stop
         self._drop_on_resume = False
 
@@ -52,34 +52,38 @@ class Traps:
         """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
         inputs = self.inbox.take()
         for at, input in enumerate(inputs):
-            if self._recorder.last is not None and self._matches_recent_step():
+            if self._recorder.recent_steps is not None and self._matches_recent_step():
                 raise self._stop(inputs[at:])
             if isinstance(input, FromPeer | FromGossip):
                 if input is self._stopped_before:
                     self._stopped_before = None
                     if self._drop_on_resume:
-                        self._recorder.lost(input.sender, self._recorder.replica.node, input.message, "dropped", 0)
+                        self._recorder.record_drop(
+                            input.sender, self._recorder.replica.node, input.message, "dropped", 0
+                        )
                         self._drop_on_resume = False
                         continue
                 elif self._matches_message(input):
                     self._stopped_before = input
                     raise self._stop(inputs[at:], input)
             yield input
-        if self._recorder.last is not None and self._matches_recent_step():
+        if self._recorder.recent_steps is not None and self._matches_recent_step():
             raise self._stop(())
 
-    def go_on(self, *, lose: bool) -> None:
+    def resume(self, *, lose: bool) -> None:
         """Resume. `lose` drops the message at which the node stopped."""
-        self.stands = False
+        self.is_stopped = False
         self._drop_on_resume = lose and self._stopped_before is not None
 
     def _stop(
         self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
-    ) -> Stands:
+    ) -> BreakpointHit:
         self.inbox.put_back(unread)
-        self.stands = True
-        caught = Caught(self._recorder.replica.node, self.version)
-        return Stands(caught if before is None else replace(caught, sender=before.sender, message=before.message))
+        self.is_stopped = True
+        caught = BreakpointReached(self._recorder.replica.node, self.version)
+        return BreakpointHit(
+            caught if before is None else replace(caught, sender=before.sender, message=before.message)
+        )
 
     def _matches_message(self, input: FromPeer | FromGossip) -> bool:
         node = self._recorder.replica.node
@@ -87,7 +91,7 @@ class Traps:
         return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _matches_recent_step(self) -> bool:
-        turns = self._recorder.last or []
-        self._recorder.last = []
+        turns = self._recorder.recent_steps or []
+        self._recorder.recent_steps = []
         leader = self._recorder.replica.leader_hint
         return any(stops_after(pattern, turn, leader) for turn in turns for pattern in self.patterns)

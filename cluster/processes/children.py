@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from cluster.net.connection import CallbackConnection
-from cluster.processes.exits import Exit, OutOfMemoryKills, exit_of, last_words, size_of
+from cluster.processes.exits import Exit, OutOfMemoryKills, describe_exit, log_size, read_log_tail
 from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Refused, Report, Spawn, Started
 
 ZYGOTE_GONE: Final = "the zygote process exited"
@@ -33,7 +33,7 @@ class ShutdownResult(NamedTuple):
     zygote: Exit
 
 
-class Children:
+class ProcessOwner:
     """Owns the zygote that `fork_zygote` returned, and all of its children. Call `connect` first."""
 
     def __init__(self, zygote_pid: int, channel: socket.socket, zygote_log: Path) -> None:
@@ -67,7 +67,7 @@ class Children:
         """
         assert name not in self._requested_names, f"{name} was already requested"
         self._requested_names.add(name)
-        self._log_offsets[log] = size_of(log)
+        self._log_offsets[log] = log_size(log)
         self._all_reaped.clear()
         self._send(Spawn(name, entry, payload, str(log)))
 
@@ -82,8 +82,8 @@ class Children:
 
     def describe_exit(self, status: int, log: Path, line_prefix: str = "") -> Exit:
         """Explain the exit of the newest process that wrote to `log`. `line_prefix` is removed from its log lines."""
-        lines = tuple(line.removeprefix(line_prefix) for line in last_words(log, self._log_offsets[log]))
-        return exit_of(status, lines, out_of_memory=self._oom_kills.ran_out())
+        lines = tuple(line.removeprefix(line_prefix) for line in read_log_tail(log, self._log_offsets[log]))
+        return describe_exit(status, lines, out_of_memory=self._oom_kills.has_new_kills())
 
     async def shut_down(
         self, *, grace_s: float, zygote_s: float, kill: Callable[[], None] | None = None
@@ -102,7 +102,7 @@ class Children:
             await self._wait_for_children(_KILL_WITHIN_S)
         survivors = self.names
         status = await self._stop_zygote(zygote_s)
-        return ShutdownResult(survivors, exit_of(status, last_words(self._zygote_log)))
+        return ShutdownResult(survivors, describe_exit(status, read_log_tail(self._zygote_log)))
 
     async def _wait_for_children(self, within_s: float) -> bool:
         """Return whether all children were reaped in time, or died with the zygote."""

@@ -23,7 +23,7 @@ _RETRY_PAUSE_S = 0.02
 
 
 @contextmanager
-def removed_at_death(path: Path) -> Iterator[None]:
+def remove_on_exit(path: Path) -> Iterator[None]:
     """Remove `path` when the block ends, even if this process is killed.
 
     This forks, so enter it while the process has one thread and no event loop.

@@ -47,7 +47,7 @@ class OutOfMemoryKills:
         self._counters = counters
         self._kills = self._count()
 
-    def ran_out(self) -> bool:
+    def has_new_kills(self) -> bool:
         """Return whether the kernel has OOM-killed any process since the previous call."""
         before = self._kills
         self._kills = self._count()
@@ -61,7 +61,7 @@ class OutOfMemoryKills:
         return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), 0)
 
 
-def exit_of(status: int, words: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
+def describe_exit(status: int, words: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
     """Describe an exit. `status` comes from `os.waitstatus_to_exitcode`, and `words` from `read_log_tail`."""
     stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(words))
     reason = next((text for text in stripped if any(map(str.isalpha, text))), "")
@@ -82,7 +82,7 @@ def signal_name(number: int) -> str:
     return next((known.name for known in signal.Signals if known == number), f"signal {number}")
 
 
-def size_of(log: Path) -> int:
+def log_size(log: Path) -> int:
     """Return the log's size in bytes, or 0 if it cannot be read."""
     try:
         return log.stat().st_size
@@ -90,7 +90,7 @@ def size_of(log: Path) -> int:
         return 0
 
 
-def last_words(log: Path, since: int = 0) -> tuple[str, ...]:
+def read_log_tail(log: Path, since: int = 0) -> tuple[str, ...]:
     """Return the last non-empty lines after offset `since`, or () if the log cannot be read.
 
     `since` is ignored if the log has been truncated below it.

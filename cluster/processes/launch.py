@@ -30,7 +30,7 @@ def start(module: str, order: bytes) -> subprocess.Popen[bytes]:
     return process
 
 
-async def answer(process: subprocess.Popen[bytes], what: str, within_s: float) -> bytes:
+async def read_response(process: subprocess.Popen[bytes], what: str, within_s: float) -> bytes:
     """Return the body of the process's response frame.
 
     Raise `EnvironmentFailed` if there is none in time. `what` begins the error message: "the lab did not open".
@@ -44,7 +44,7 @@ async def answer(process: subprocess.Popen[bytes], what: str, within_s: float) -
         raise EnvironmentFailed(f"{what} within {within_s:.0f} s")
     frames = FrameSplitter().feed(reading.result())
     if not frames:
-        raise EnvironmentFailed(f"{what}: {last_words(process.stderr)}")
+        raise EnvironmentFailed(f"{what}: {read_last_error(process.stderr)}")
     return frames[0]
 
 
@@ -54,7 +54,7 @@ def close_pipes(process: subprocess.Popen[bytes]) -> None:
             pipe.close()
 
 
-def last_words(stderr: IO[bytes] | None) -> str:
+def read_last_error(stderr: IO[bytes] | None) -> str:
     """Return the last line that an exited process wrote to standard error."""
     text = stderr.read(_STDERR_BYTES_MAX).decode(errors="replace").strip() if stderr is not None else ""
     return text.splitlines()[-1] if text else "no error message"

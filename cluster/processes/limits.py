@@ -13,9 +13,9 @@ import resource
 from cluster.core.errors import EnvironmentFailed
 
 # Enough for 100 voting nodes and other servers alongside them. The default on macOS is 256.
-FILES_USUAL = 1_024
+RECOMMENDED_OPEN_FILES = 1_024
 # The kernel counts threads as processes. A node has its main thread, a disk thread and four uvloop threads.
-THREADS_OF_A_NODE = 6
+THREADS_PER_NODE = 6
 
 
 def check_limits(what: str, *, files: int, processes: int) -> None:
@@ -23,9 +23,9 @@ def check_limits(what: str, *, files: int, processes: int) -> None:
 
     `what` names the subject in the error ("a lab of 5 nodes"). `files` is the most that any one process needs.
     """
-    if (allowed := _raise_limit(resource.RLIMIT_NOFILE, FILES_USUAL)) < files:
+    if (allowed := _raise_limit(resource.RLIMIT_NOFILE, RECOMMENDED_OPEN_FILES)) < files:
         raise EnvironmentFailed(
-            f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {FILES_USUAL}"
+            f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {RECOMMENDED_OPEN_FILES}"
         )
     if os.getuid() == 0:  # the process limit does not apply to root
         return
@@ -35,10 +35,10 @@ def check_limits(what: str, *, files: int, processes: int) -> None:
         )
 
 
-def refusal(error: BaseException) -> str:
+def describe_limit_error(error: BaseException) -> str:
     """Return an actionable message if `error` means that a file or process limit was hit, and "" otherwise."""
     if isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE):
-        return f"too many open files: raise the limit with ulimit -n {FILES_USUAL}"
+        return f"too many open files: raise the limit with ulimit -n {RECOMMENDED_OPEN_FILES}"
     forked = isinstance(error, BlockingIOError) and error.strerror == os.strerror(errno.EAGAIN)
     if forked or (isinstance(error, RuntimeError) and str(error) == "can't start new thread"):
         return "cannot start more processes or threads: raise ulimit -u or the container's limit"

@@ -48,7 +48,7 @@ def allocate(count: int, explicit: int = 0) -> Ports:
         guard = _lock_block(first)
         if guard is None:
             continue
-        found = tuple(islice(filter(free, range(first + 1, first + _PORTS_PER_BLOCK)), count))
+        found = tuple(islice(filter(is_free, range(first + 1, first + _PORTS_PER_BLOCK)), count))
         if len(found) == count:
             return Ports(found, (guard, *(_hold_block_ports(first) if _overlaps(first, ephemeral) else ())))
         guard.close()
@@ -81,12 +81,12 @@ def _hold_block_ports(first: int) -> list[socket.socket]:
     return held
 
 
-def another(taken: Iterable[int]) -> int:
+def allocate_next(taken: Iterable[int]) -> int:
     """Return the next free port after `taken` in the same block. Raise `EnvironmentFailed` if there is none."""
     last = max(taken)
     end = last - (last - _LOWEST) % _PORTS_PER_BLOCK + _PORTS_PER_BLOCK
     for port in range(last + 1, end):
-        if free(port):
+        if is_free(port):
             return port
     raise EnvironmentFailed(f"no free port between {last} and {end} on 127.0.0.1")
 
@@ -96,7 +96,7 @@ def _requested_ports(count: int, first: int) -> tuple[int, ...]:
     if first < 1024 or wanted[-1] > 65_535:
         raise UsageError(f"ports {first} to {wanted[-1]} are not all between 1024 and 65535")
     for port in wanted:
-        if not free(port):
+        if not is_free(port):
             raise EnvironmentFailed(
                 f"port {port} is in use (the nodes need {first} to {wanted[-1]}): choose another --port"
             )
@@ -116,7 +116,7 @@ def _lock_block(port: int) -> socket.socket | None:
     return guard
 
 
-def free(port: int) -> bool:
+def is_free(port: int) -> bool:
     """Return whether the port can be bound on loopback for both TCP and UDP."""
     for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
         with socket.socket(socket.AF_INET, kind) as probe:

@@ -87,10 +87,10 @@ def _places() -> list[Path]:
     mine = runtime.is_absolute() and _is_own(runtime.resolve(), private=False)
     temporary = [Path(os.environ.get("TMPDIR") or "/tmp").absolute(), Path("/tmp"), Path("/var/tmp")]
     places = dict.fromkeys([*([runtime / "faultline"] if mine else []), *(folder / named for folder in temporary)])
-    return [place for place in places if is_text(place)]
+    return [place for place in places if is_utf8(place)]
 
 
-def is_text(path: Path) -> bool:
+def is_utf8(path: Path) -> bool:
     """Return whether the path is valid UTF-8. Other paths can be opened, but not sent to another process."""
     try:
         str(path).encode()
@@ -107,9 +107,9 @@ def absolute(named: str | Path) -> Path:
         raise EnvironmentFailed(f"cannot find {named}: the working directory has been removed") from None
 
 
-def told(path: Path) -> Path:
+def require_utf8(path: Path) -> Path:
     """Return `path` unchanged. Raise `UsageError` if it is not valid UTF-8."""
-    if not is_text(path):
+    if not is_utf8(path):
         raise UsageError(f"{str(path)!a} is not valid UTF-8")
     return path
 
@@ -157,22 +157,22 @@ def make(base: Path) -> RunDir:
     return RunDir(path, lock)
 
 
-def sweep(base: Path) -> list[Path]:
+def remove_stale(base: Path) -> list[Path]:
     """Remove the directories of dead supervisors, and return their paths."""
-    stale = [path for path in _run_dirs(base) if not alive(path)]
+    stale = [path for path in _run_dirs(base) if not is_alive(path)]
     for path in stale:
         shutil.rmtree(path, ignore_errors=True)
     return stale
 
 
-def living(base: Path) -> list[Path]:
+def running_in(base: Path) -> list[Path]:
     """Return the directories of the running labs in one base, oldest first."""
-    return sorted((path for path in _run_dirs(base) if alive(path)), key=_modified_at)
+    return sorted((path for path in _run_dirs(base) if is_alive(path)), key=_modified_at)
 
 
 def running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
     """Return the running labs in `base` and `others`, oldest first. `attach` numbers them in this order, from 1."""
-    return sorted((path for place in (base, *others) for path in living(place)), key=_modified_at)
+    return sorted((path for place in (base, *others) for path in running_in(place)), key=_modified_at)
 
 
 def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bool = False) -> Path:
@@ -198,7 +198,7 @@ def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bo
     raise UsageError(f"several labs are running; choose one: {names}")
 
 
-def alive(path: Path) -> bool:
+def is_alive(path: Path) -> bool:
     """Return whether the directory's supervisor is running, that is, whether its `pid` file is locked."""
     try:
         lock = os.open(path / PID_NAME, os.O_RDONLY | os.O_CLOEXEC)

@@ -26,7 +26,7 @@ from cluster.clock.monotonic import now_us
 from cluster.core.errors import ProtocolError
 from cluster.core.types import Micros
 from cluster.net.framing import Codec, FrameSplitter
-from cluster.processes.limits import refusal
+from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import SIGCHLD_ON_CONTINUE, close_all_but, die_with_parent
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 
@@ -210,7 +210,7 @@ class _Zygote:
         except OSError as error:
             for end in pipe:
                 os.close(end)
-            self._send_report(Refused(spawn.name, refusal(error) or f"fork: {error.strerror}"))
+            self._send_report(Refused(spawn.name, describe_limit_error(error) or f"fork: {error.strerror}"))
             return
         if pid == 0:
             _run_child(spawn, parent)

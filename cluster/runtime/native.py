@@ -74,7 +74,7 @@ MODULES: Final = (
     "cluster.telemetry.reports",
 )
 ROOT: Final = Path(__file__).resolve().parents[2]
-SWITCH: Final = "FAULTLINE_NATIVE"
+ENV_VAR: Final = "FAULTLINE_NATIVE"
 MANIFEST: Final = "manifest"
 # Identifies the Python version and platform that an extension module was built for.
 _SUFFIX: Final = EXTENSION_SUFFIXES[0]
@@ -85,29 +85,29 @@ NONE = "none"
 STALE = "stale"
 
 
-def place() -> Path:
+def build_directory() -> Path:
     """Return the directory for this checkout's compiled modules, by default inside the Python environment."""
-    switch = os.environ.get(SWITCH, "1")
+    switch = os.environ.get(ENV_VAR, "1")
     if switch not in ("0", "1", ""):
         return Path(switch)
     checkout = hashlib.blake2b(os.fsencode(ROOT), digest_size=6).hexdigest()
     return Path(sys.prefix) / "faultline-native" / checkout
 
 
-def source_of(module: str) -> Path:
+def source_path(module: str) -> Path:
     """Return a module's source path, relative to the project root."""
     return Path(*module.split(".")).with_suffix(".py")
 
 
-def manifest_of(files: Mapping[str, str], sources: Path) -> str:
+def build_manifest(files: Mapping[str, str], sources: Path) -> str:
     """Build the manifest for compiled `files` (module -> file name), with digests of the sources in `sources`."""
     lines = [f"for {_SUFFIX}"]
-    lines += [f"source {module} {_digest(sources / source_of(module))}" for module in MODULES]
+    lines += [f"source {module} {_digest(sources / source_path(module))}" for module in MODULES]
     lines += [f"module {module} {name}" for module, name in files.items()]
     return "\n".join((*lines, ""))
 
 
-def look(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
+def inspect_build(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
     """Validate the build in `folder`. Return its state and its files by module, which are empty unless it is `USED`."""
     try:
         lines = [line.split(" ") for line in (folder / MANIFEST).read_text(encoding="utf-8").splitlines()]
@@ -117,7 +117,7 @@ def look(folder: Path, sources: Path) -> tuple[str, dict[str, Path]]:
     files = {line[1]: folder / line[2] for line in lines if line[0] == "module" and len(line) == 3}
     if lines[:1] != [["for", _SUFFIX]] or digests.keys() != set(MODULES) or not digests.keys() <= files.keys():
         return STALE, {}
-    if any(_digest(sources / source_of(module)) != digest for module, digest in digests.items()):
+    if any(_digest(sources / source_path(module)) != digest for module, digest in digests.items()):
         return STALE, {}
     return (USED, files) if all(path.is_file() for path in files.values()) else (STALE, {})
 
@@ -140,14 +140,14 @@ class _Finder:
         return None if file is None else importlib.util.spec_from_file_location(name, file)
 
 
-def use() -> str:
+def install_finder() -> str:
     """Make later imports use the compiled modules if they are enabled and up to date. Return the state."""
-    if os.environ.get(SWITCH) == "0":
+    if os.environ.get(ENV_VAR) == "0":
         return OFF
-    state, files = look(place(), ROOT)
+    state, files = inspect_build(build_directory(), ROOT)
     if files:
         sys.meta_path.insert(0, _Finder(files))
     return state
 
 
-STATE: Final = use()
+STATE: Final = install_finder()

@@ -15,21 +15,21 @@ from typing import Any, Final
 
 from cluster.causes import lines
 from cluster.causes.patterns import Hit, Pattern
-from cluster.causes.reader import Answer, NotReached, Reader, Write
+from cluster.causes.reader import Answer, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.recorded_run import RecordedRun
-from cluster.causes.sentences import message, seconds
-from cluster.causes.traps import is_trap
+from cluster.causes.sentences import describe_message, format_seconds
+from cluster.causes.traps import can_break_on
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.session.live import LiveSession, LostSupervisor
-from cluster.telemetry.control import Caught, LabSpec, Turns
+from cluster.telemetry.control import BreakpointReached, LabSpec, TraceBatch
 from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged
 from cluster.telemetry.fold import fold
 from cluster.telemetry.roster import leader_of
 
-ALL: Final = 1 << 62
+END_OF_TIME_US: Final = 1 << 62
 _READY_WITHIN_S: Final = 20.0
 _FREEZE_WITHIN_S: Final = 2.0
 _ANSWER_WITHIN_S: Final = 10.0
@@ -39,24 +39,26 @@ _LATE_US: Final[Micros] = 200 * MS
 # Commands that complete only while the cluster runs.
 _NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
 _FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
-BACK: Final = "a live cluster cannot go back or branch; use 'why' to examine earlier steps"
-NOT_LATE: Final = "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
+CANNOT_GO_BACK_TEXT: Final = "a live cluster cannot go back or branch; use 'why' to examine earlier steps"
+CANNOT_DELAY_TEXT: Final = (
+    "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
+)
 
 
-class LiveDebugger(Reader[RecordedRun]):
+class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute(line)`.
 
     `for_us` is the longest time for which a command lets the cluster run if nothing stops it.
     """
 
-    def __init__(self, session: LiveSession, write: Write, for_us: Micros) -> None:
+    def __init__(self, session: LiveSession, write: WriteFile, for_us: Micros) -> None:
         self.view = session.initial
         assert self.view.lab is not None, "the initial view describes the lab"
         super().__init__(RecordedRun(self.view.lab, over=False), write)
         self._session = session
         self._for_us = for_us
         self._breakpoints: tuple[Pattern, ...] = ()
-        self._caught: list[Caught] = []
+        self._caught: list[BreakpointReached] = []
         self._held: dict[int, Hit] = {}  # the messages at which nodes have stopped, by id, in order of arrival
         self._drop_at: set[NodeId] = set()  # the nodes that drop their held message when the lab resumes
         self._stopped: set[NodeId] = set()  # the nodes that the kernel reports as stopped
@@ -64,7 +66,7 @@ class LiveDebugger(Reader[RecordedRun]):
         self._done: dict[int, CommandDone] = {}
         self._changed = asyncio.Event()
         self.lost = ""
-        session.hear_turns(self._on_trace_report)
+        session.subscribe_to_trace(self._on_trace_report)
         self._over = False
         self._is_running = self._is_halt_requested = False
 
@@ -95,7 +97,7 @@ class LiveDebugger(Reader[RecordedRun]):
 
     def _hear(self, event: Event) -> None:
         self.view = fold(self.view, event)
-        self.run.event(event)
+        self.run.add_event(event)
         match event:
             case ProcessChanged(node=node, state=state):
                 (self._stopped.add if state == "paused" else self._stopped.discard)(node)
@@ -106,9 +108,9 @@ class LiveDebugger(Reader[RecordedRun]):
             case LabClosed(why=why):
                 self.lost = self.lost or f"the lab stopped: {why}"
 
-    def _on_trace_report(self, report: Turns | Caught) -> None:
-        if isinstance(report, Turns):
-            self.run.reports(report.node, report.body, report.missed)
+    def _on_trace_report(self, report: TraceBatch | BreakpointReached) -> None:
+        if isinstance(report, TraceBatch):
+            self.run.add_reports(report.node, report.body, report.missed)
         else:
             self._caught.append(report)
 
@@ -140,14 +142,14 @@ class LiveDebugger(Reader[RecordedRun]):
         running = [node.node for node in self.view.nodes.values() if node.process != "down"]
         await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_WITHIN_S)
         await self._command("messages on")  # a barrier: its result arrives after the nodes' last reports
-        self.run.settle(ALL)
-        self.step = self.run.played
+        self.run.settle(END_OF_TIME_US)
+        self.step = self.run.steps_available
 
     async def _resume(self) -> None:
         changes_before = self._freeze_changes
         self._caught = []
         self._held = {}
-        self._session.go_on(tuple(sorted(self._drop_at)))
+        self._session.resume_lab(tuple(sorted(self._drop_at)))
         self._drop_at.clear()
         await self._wait_until(lambda: self._freeze_changes > changes_before, _FREEZE_WITHIN_S)
 
@@ -179,73 +181,75 @@ class LiveDebugger(Reader[RecordedRun]):
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
-    async def ask(self, text: str) -> Answer:
+    async def execute(self, text: str) -> Answer:
         """Execute any debugger command, including those that run or change the cluster."""
-        asked = lines.read(text)
+        asked = lines.parse_command(text)
         handler = _HANDLERS.get(type(asked))
         if handler is not None:
             return await handler(self, asked)
-        if self.step == self.run.played:
+        if self.step == self.run.steps_available:
             self._current_hit = next(iter(self._held.values()), None)  # the subject of a bare `why`
         return self.answer(text)
 
-    def refusal(self, asked: lines.Asked) -> str:
-        return NOT_LATE if isinstance(asked, lines.DelayMessage) else BACK
+    def unsupported_reason(self, asked: lines.DebuggerCommand) -> str:
+        return CANNOT_DELAY_TEXT if isinstance(asked, lines.DelayMessage) else CANNOT_GO_BACK_TEXT
 
-    async def _go_to(self, asked: lines.To) -> Answer:
+    async def _go_to(self, asked: lines.GoTo) -> Answer:
         place = asked.place
         if place.pattern is not None:
             self._check_nodes((*place.pattern.of, *place.pattern.sender, *place.pattern.receiver))
             return await self._run_to_pattern(place.pattern)
-        if place.kind == "time" and place.number > self.run.at_us(self.run.played):
-            return await self._continue_for(lines.Go(place.number - self.run.at_us(self.run.played)))
+        if place.kind == "time" and place.number > self.run.at_us(self.run.steps_available):
+            return await self._continue_for(lines.Continue(place.number - self.run.at_us(self.run.steps_available)))
         if place.kind == "violation":
             if not await self._run(self._for_us, lambda: self.run.violation):
-                raise NotReached(f"no invariant was violated within {seconds(self._for_us)}")
+                raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
             return self.to_violation()
         if place.kind == "end":
             raise UsageError("a live cluster has no end; use 'continue 5s' to run it for a given time")
-        raise UsageError(BACK)
+        raise UsageError(CANNOT_GO_BACK_TEXT)
 
     async def _run_to_pattern(self, pattern: Pattern) -> Answer:
-        began = self.run.played
-        if is_trap(pattern):
+        began = self.run.steps_available
+        if can_break_on(pattern):
             self._set_breakpoints(*self._breakpoints, pattern)
             stopped = await self._run(self._for_us)
             self._set_breakpoints(*self._breakpoints)
         else:
             stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, began), None))
         if not stopped:
-            raise NotReached(f"no match for '{pattern.text}' within {seconds(self._for_us)}")
+            raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
         return self._describe_stop(began, (*self._breakpoints, pattern))
 
     async def _step_forward(self, asked: lines.Move) -> Answer:
         if asked.steps < 0:
-            raise UsageError(BACK)
+            raise UsageError(CANNOT_GO_BACK_TEXT)
         answer = self._answer_with("cluster frozen")
         for _ in range(asked.steps):
             answer = await self._run_to_pattern(Pattern(text="message", what="message"))
         return answer
 
-    async def _continue_for(self, asked: lines.Go) -> Answer:
-        began = self.run.played
+    async def _continue_for(self, asked: lines.Continue) -> Answer:
+        began = self.run.steps_available
         stopped = await self._run(asked.for_us or self._for_us)
         if stopped:
             return self._describe_stop(began, self._breakpoints)
         why = (
             "on request"
             if self._is_halt_requested
-            else f"after {seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
+            else f"after {format_seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
         )
-        return self._answer_with(f"step {self.step}, {seconds(self.run.at_us(self.step))}: cluster frozen {why}")
+        return self._answer_with(f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {why}")
 
     def _describe_stop(self, began: int, patterns: tuple[Pattern, ...]) -> Answer:
         """Describe where the cluster stopped after it resumed from step `began`."""
-        at = f"step {self.step}, {seconds(self.run.at_us(self.step))}"
+        at = f"step {self.step}, {format_seconds(self.run.at_us(self.step))}"
         for caught in self._caught:
-            sent = None if caught.message is None else self.run.under_way(caught.sender, caught.node, caught.message)
+            sent = (
+                None if caught.message is None else self.run.find_in_flight(caught.sender, caught.node, caught.message)
+            )
             if sent is not None:
-                text = f"{caught.node} stopped before reading {message(sent)}"
+                text = f"{caught.node} stopped before reading {describe_message(sent)}"
                 self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
         if self._held:
             first, *others = (hit.text for hit in self._held.values())
@@ -255,11 +259,11 @@ class LiveDebugger(Reader[RecordedRun]):
             return self._answer_with(f"{at}: cluster frozen")
         hit = min(found, key=lambda hit: hit.step)
         self.step = hit.step
-        return self._answer_with(f"step {hit.step}, {seconds(self.run.at_us(hit.step))}: {hit.text}")
+        return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
     async def _break(self, asked: lines.Break) -> Answer:
         if asked.pattern is not None:
-            if not is_trap(asked.pattern):
+            if not can_break_on(asked.pattern):
                 raise UsageError(
                     f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; "
                     f"use 'to {asked.pattern.text}'"
@@ -274,11 +278,11 @@ class LiveDebugger(Reader[RecordedRun]):
         )
 
     def _set_breakpoints(self, *patterns: Pattern) -> None:
-        self._session.stop_at(tuple([pattern.text for pattern in patterns]))
+        self._session.set_breakpoints(tuple([pattern.text for pattern in patterns]))
 
     async def _drop(self, asked: lines.Drop) -> Answer:
         number = asked.message or next(iter(self.held), 0)
-        delivery = self.run.letter(number)
+        delivery = self.run.find_message(number)
         if number not in self.held or delivery is None:
             raise UsageError(
                 "a live cluster can drop only a message that is about to be read; "
@@ -322,8 +326,8 @@ class LiveDebugger(Reader[RecordedRun]):
 
 
 @asynccontextmanager
-async def debugging(
-    spec: LabSpec, write: Write, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
+async def open_live_debugger(
+    spec: LabSpec, write: WriteFile, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
 ) -> AsyncIterator[LiveDebugger]:
     """Start a lab and yield its debugger; stop the lab on exit. Errors of `LiveSession.open` and `ready` propagate."""
     session = await LiveSession.open(spec, "debugger")
@@ -341,9 +345,9 @@ async def debugging(
 
 
 _HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
-    lines.To: LiveDebugger._go_to,
+    lines.GoTo: LiveDebugger._go_to,
     lines.Move: LiveDebugger._step_forward,
-    lines.Go: LiveDebugger._continue_for,
+    lines.Continue: LiveDebugger._continue_for,
     lines.Break: LiveDebugger._break,
     lines.Drop: LiveDebugger._drop,
     lines.LabCommand: LiveDebugger._run_lab_command,

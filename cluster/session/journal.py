@@ -17,12 +17,12 @@ from typing import BinaryIO
 import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.net.wire import heard_frames, history_frames
+from cluster.net.wire import encode_event_frames, encode_history_frames
 from cluster.session.recorded import MAGIC as MAGIC
-from cluster.session.recorded import behind_history, with_checksum
+from cluster.session.recorded import with_checksum, wrap_in_history_frame
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
-from cluster.telemetry.history_json import record
+from cluster.telemetry.history_json import to_json_record
 
 JOURNAL_BYTES_MAX = 1024 * 1024 * 1024
 HISTORY_BYTES_MAX = 512 * 1024 * 1024
@@ -57,7 +57,7 @@ class Journal:
 
     def turns(self, frame: bytes) -> None:
         """Buffer a frame of trace reports, as received from a node."""
-        self._turns.append(behind_history(frame))
+        self._turns.append(wrap_in_history_frame(frame))
 
     def flush(self) -> None:
         """Pass all buffered data to the operating system, so that it survives a crash of this process."""
@@ -69,7 +69,11 @@ class Journal:
         self._turns = []
         if self._file is None:
             return
-        for frame in [*(heard_frames(events) if events else []), *(history_frames(lines) if lines else []), *turns]:
+        for frame in [
+            *(encode_event_frames(events) if events else []),
+            *(encode_history_frames(lines) if lines else []),
+            *turns,
+        ]:
             if not self._write(with_checksum(frame)):
                 return
 
@@ -112,7 +116,7 @@ class HistoryFile:
     def write(self, line: HistoryLine) -> None:
         if self._file is None:
             return
-        text = self._encoder.encode(record(line)) + b"\n"
+        text = self._encoder.encode(to_json_record(line)) + b"\n"
         self._bytes_left -= len(text)
         try:
             if self._bytes_left >= 0:

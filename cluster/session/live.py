@@ -27,23 +27,23 @@ from cluster.net.connection import FramedConnection
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.processes import launch, rundir
-from cluster.processes.exits import exit_of, last_words
+from cluster.processes.exits import describe_exit, read_log_tail
 from cluster.session.opening import STARTUP_ANSWER
 from cluster.telemetry.control import (
-    Ask,
-    Caught,
+    BreakpointReached,
     ControlMessage,
+    EventBatch,
     Goodbye,
-    GoOn,
-    Heard,
-    HearTurns,
     Hello,
     LabSpec,
     NotOpened,
     Opened,
     PauseEvents,
-    StopAt,
-    Turns,
+    ResumeNodes,
+    SetBreakpoints,
+    SubmitCommand,
+    SubscribeTrace,
+    TraceBatch,
     Welcome,
 )
 from cluster.telemetry.events import Event, LabClosed
@@ -87,7 +87,7 @@ class LiveSession:
         process = launch.start("cluster.supervisor", len(body).to_bytes(HEADER_BYTES, "big") + body)
         try:
             opened = _decode_startup_answer(
-                await launch.answer(process, "the supervisor did not start the lab", _OPEN_WITHIN_S)
+                await launch.read_response(process, "the supervisor did not start the lab", _OPEN_WITHIN_S)
             )
             return await cls._connect(Path(opened.run_dir), name, observer=False, process=process, keep=spec.keep)
         except BaseException:
@@ -95,7 +95,7 @@ class LiveSession:
             process.kill()
             await asyncio.to_thread(process.wait)
             launch.close_pipes(process)
-            rundir.sweep(rundir.base_dir(spec.run_base))
+            rundir.remove_stale(rundir.base_dir(spec.run_base))
             raise
 
     @classmethod
@@ -152,7 +152,7 @@ class LiveSession:
         parse(text)
         await self._limit_command_rate()
         self._last_request += 1
-        self._line.send(CONTROL, Ask(self._last_request, text))
+        self._line.send(CONTROL, SubmitCommand(self._last_request, text))
         return self._last_request
 
     async def _limit_command_rate(self) -> None:
@@ -164,24 +164,24 @@ class LiveSession:
         if self._commands_in_interval > _COMMANDS_PER_INTERVAL:
             await asyncio.sleep(_RATE_INTERVAL_S)
 
-    def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None:
+    def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
         self._line.hear_turns = hear
-        self._line.send(CONTROL, HearTurns())
+        self._line.send(CONTROL, SubscribeTrace())
 
-    def stop_at(self, texts: tuple[str, ...]) -> None:
+    def set_breakpoints(self, texts: tuple[str, ...]) -> None:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
-        self._line.send(CONTROL, StopAt(texts))
+        self._line.send(CONTROL, SetBreakpoints(texts))
 
-    def go_on(self, lose: tuple[NodeId, ...] = ()) -> None:
+    def resume_lab(self, lose: tuple[NodeId, ...] = ()) -> None:
         """Resume a frozen lab. The nodes in `lose` drop the message at which they stopped."""
-        self._line.send(CONTROL, GoOn(lose))
+        self._line.send(CONTROL, ResumeNodes(lose))
 
-    def rest(self) -> None:
+    def pause_events(self) -> None:
         """Pause the event stream, but stay attached."""
         self._line.send(CONTROL, PauseEvents(True))
 
-    def come_back(self, seen: Callable[[ClusterView], None]) -> None:
+    def resume_events(self, seen: Callable[[ClusterView], None]) -> None:
         """Resume the event stream. `seen(view)` receives the current state, from which `events` continues."""
         self._line.seen = seen
         self._line.send(CONTROL, PauseEvents(False))
@@ -234,7 +234,7 @@ class LiveSession:
             status = self._process.wait(_DEATH_WITHIN_S)
         except subprocess.TimeoutExpired:
             return ""
-        return f" ({exit_of(status, last_words(self.run_dir / 'log' / 'supervisor.log')).how})"
+        return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).how})"
 
     async def _end_process(self, process: subprocess.Popen[bytes], *, stays: bool, answers: bool) -> None:
         launch.close_pipes(process)
@@ -259,7 +259,7 @@ class _Connection(FramedConnection[ControlMessage]):
         self.received_lab_closed = False
         self.seen: Callable[[ClusterView], None] | None = None
         self.peek: Callable[[tuple[Event, ...]], None] | None = None
-        self.hear_turns: Callable[[Turns | Caught], None] = lambda turns: None
+        self.hear_turns: Callable[[TraceBatch | BreakpointReached], None] = lambda turns: None
         self._batches: deque[tuple[Event, ...]] = deque()
         self._batch_arrived = asyncio.Event()
         self._lost = asyncio.Event()
@@ -307,9 +307,9 @@ class _Connection(FramedConnection[ControlMessage]):
                 if self.seen is not None:
                     self._batches.clear()  # the new view already includes them
                     self.seen(message.view)
-            case Turns() | Caught():
+            case TraceBatch() | BreakpointReached():
                 self.hear_turns(message)
-            case Heard(events=events):
+            case EventBatch(events=events):
                 self.received_lab_closed |= isinstance(events[-1], LabClosed) if events else False
                 self._batches.append(events)
                 self._batch_arrived.set()
@@ -343,7 +343,7 @@ def _decode_startup_answer(body: bytes) -> Opened:
 def _is_supervisor_alive_after(run_dir: Path, within_s: float) -> bool:
     """Wait up to `within_s` for the supervisor to release its run directory. Return True if it still holds it."""
     deadline_s = time.monotonic() + within_s
-    while rundir.alive(run_dir):
+    while rundir.is_alive(run_dir):
         if time.monotonic() > deadline_s:
             return True
         time.sleep(0.01)
@@ -359,7 +359,7 @@ def _kill_command_hint(run_dir: Path) -> str:
 
 
 def _remove_stale_run_dirs(run_dir: Path) -> None:
-    rundir.sweep(run_dir.parent)
+    rundir.remove_stale(run_dir.parent)
 
 
 def _user() -> str:

@@ -95,7 +95,7 @@ class Playback:
     def position(self) -> Position:
         """The current time and chapter, with the length and outline of the recording."""
         outline = self.recording.outline
-        return Position(self.position_us, self.length_us, outline.at(self._next_event), outline)
+        return Position(self.position_us, self.length_us, outline.chapter_at(self._next_event), outline)
 
     @property
     def at_end(self) -> bool:
@@ -151,7 +151,7 @@ class Playback:
         return Search(self.recording, wanted)
 
     @property
-    def told(self) -> str:
+    def current_event_text(self) -> str:
         """A description of the newest event in the view, such as `event 312 of 2044: vote given, n3`."""
         event = self.recording.event(self._next_event - 1)
         name = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", type(event).__name__).lower()
@@ -196,7 +196,7 @@ class Playback:
             self._keep_checkpoint(place, view)
         self._next_event = number
         self._view = view
-        self._anchor = (time.monotonic(), view.heard_us if at_us is None else at_us)
+        self._anchor = (time.monotonic(), view.latest_event_us if at_us is None else at_us)
         self._changed.set()
         return view
 

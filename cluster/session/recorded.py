@@ -6,7 +6,7 @@ Compatibility rules:
   of its frame is read.
 - A frame ends with a checksum, as an extra array item that earlier releases ignore. Their frames have no checksum, and
   are accepted unchecked.
-- Trace reports (`Turns`) are stored as an extra item of an empty history frame, so earlier releases skip them silently.
+- Trace reports (`TraceBatch`) are stored as an extra item of an empty history frame, so earlier releases skip them silently.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from cluster.core.errors import UNDECODABLE, NewerFormat, ProtocolError, UsageEr
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
-from cluster.telemetry.control import ControlMessage, Heard, History, HistoryLine, Turns
+from cluster.telemetry.control import ControlMessage, EventBatch, History, HistoryLine, TraceBatch
 from cluster.telemetry.events import Event
 from cluster.telemetry.legacy import upgrade_event
 
@@ -42,7 +42,7 @@ _HEAD = re.compile(re.escape(MARK) + rb"([1-9]\d{0,5})\n")
 _HEAD_BYTES_MAX: Final = len(MARK) + 7
 
 
-def begin(file: BinaryIO, name: str) -> int:
+def read_header(file: BinaryIO, name: str) -> int:
     """Read the header and return the offset of the first frame. Raise `UsageError` or `NewerFormat`."""
     head = file.read(_HEAD_BYTES_MAX)
     if (found := _HEAD.match(head)) is None:
@@ -55,8 +55,8 @@ def begin(file: BinaryIO, name: str) -> int:
     return found.end()
 
 
-def behind_history(frame: bytes) -> bytes:
-    """Wrap a `Turns` frame in an empty history frame. Nodes leave enough room in a frame for the added bytes."""
+def wrap_in_history_frame(frame: bytes) -> bytes:
+    """Wrap a `TraceBatch` frame in an empty history frame. Nodes leave enough room in a frame for the added bytes."""
     body = b"\x94" + _TURNS_IN_HISTORY + frame[HEADER_BYTES + len(_TURNS) :]
     return len(body).to_bytes(HEADER_BYTES, "big") + body
 
@@ -81,7 +81,7 @@ class FrameContent(msgspec.Struct, frozen=True):
 
     events: tuple[Event, ...] = ()
     lines: tuple[HistoryLine, ...] = ()
-    turns: Turns | None = None
+    turns: TraceBatch | None = None
     unknown: tuple[str, ...] = ()
 
 
@@ -95,9 +95,9 @@ def decode_frame(body: bytes) -> FrameContent | None:
         message = CONTROL.decode_body(body)
     except ProtocolError:
         return _decode_known_events(body)
-    if isinstance(message, Heard):
+    if isinstance(message, EventBatch):
         return FrameContent(events=tuple(map(upgrade_event, message.events)))
-    if isinstance(message, Turns):
+    if isinstance(message, TraceBatch):
         return FrameContent(turns=message)
     return FrameContent(lines=message.lines) if isinstance(message, History) else None
 

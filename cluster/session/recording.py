@@ -20,9 +20,9 @@ import msgspec
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX, Micros, NodeId
 from cluster.net.framing import HEADER_BYTES
-from cluster.session.recorded import FRAME_BEGINNING, FrameContent, begin, decode_frame, unknown_types_text
-from cluster.telemetry.chapters import ChapterEventFilter, Outline, outline
-from cluster.telemetry.control import HistoryLine, Turns
+from cluster.session.recorded import FRAME_BEGINNING, FrameContent, decode_frame, read_header, unknown_types_text
+from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
+from cluster.telemetry.control import HistoryLine, TraceBatch
 from cluster.telemetry.event_validation import batches_with_wrong_times, nodes_if_plausible
 from cluster.telemetry.events import Event, LabOpened
 from cluster.text.input_files import RejectedFile, open_file
@@ -127,7 +127,7 @@ class Recording:
             raise
 
     def _read_index(self) -> None:
-        start = begin(self._file, self.path)
+        start = read_header(self._file, self.path)
         index = _Index(start)
         for attempt in range(1, _SCANS_MAX + 1):
             implausible = self._scan(index)
@@ -252,7 +252,7 @@ class Recording:
     @cached_property
     def outline(self) -> Outline:
         """The chapters and the leadership timeline."""
-        return outline((number, self.event(number)) for number in self._chapter_events)
+        return build_outline((number, self.event(number)) for number in self._chapter_events)
 
     def history(self) -> Iterator[HistoryLine]:
         """Yield the client history, in the order in which the supervisor received it."""
@@ -265,7 +265,7 @@ class Recording:
         """Whether the recording contains trace reports, which the debugger needs."""
         return bool(self._turns)
 
-    def turns(self) -> Iterator[Turns]:
+    def turns(self) -> Iterator[TraceBatch]:
         """Yield the nodes' trace reports."""
         for offset in self._turns:
             content = decode_frame(self._body_at(offset))

@@ -11,11 +11,11 @@ from cluster.session.recording import Recording
 from cluster.telemetry.events import LabOpened
 from cluster.text.escaping import quote_path
 
-ALL: Final = 1 << 62
+END_OF_TIME_US: Final = 1 << 62
 _TEXT_FIELDS: Final = ("role", "vote", "leader")
 
 
-def run_of(recording: Recording) -> RecordedRun:
+def load_recorded_run(recording: Recording) -> RecordedRun:
     """Build a run from a recording. Raise `UsageError` if its trace reports are missing or invalid."""
     name = recording.path
     if not recording.has_turns:
@@ -27,15 +27,15 @@ def run_of(recording: Recording) -> RecordedRun:
     assert isinstance(opened, LabOpened), "`Recording` checks the first event"
     run = RecordedRun(opened, over=True)
     for event in recording.events(1, recording.count):
-        run.event(event)
+        run.add_event(event)
     for turns in recording.turns():
         _check_node_name(turns.node, name)
         try:
-            run.reports(turns.node, turns.body, turns.missed)
+            run.add_reports(turns.node, turns.body, turns.missed)
         except ProtocolError as error:
             raise UsageError(f"{name}: {error} (it may have been recorded by another faultline version)") from error
-    run.settle(ALL)
-    for turn in run.story.turns:
+    run.settle(END_OF_TIME_US)
+    for turn in run.trace.turns:
         for node in (turn.sender or turn.node, *(sent.receiver for sent in turn.sent)):
             _check_node_name(node, name)
         for change in turn.changed:

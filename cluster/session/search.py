@@ -11,11 +11,11 @@ import time
 from collections.abc import Callable
 
 from cluster.session.recording import Recording
-from cluster.telemetry.chapters import Hits
+from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
-PLACES = 2_000  # the limit on stored positions; more than any timeline has columns
+POSITIONS_MAX = 2_000  # the limit on stored positions; more than any timeline has columns
 _EVENTS_AT_ONCE = 200  # events to fold between two checks of the deadline
 
 
@@ -23,14 +23,14 @@ class Search:
     """A search in progress. Advance it in short slices until `hits.whole` is true."""
 
     def __init__(self, recording: Recording, wanted: Callable[[LogLine], bool]) -> None:
-        self.hits = Hits()
+        self.hits = SearchMatches()
         self._recording = recording
         self._matches = wanted
         self._view = EMPTY
         self._next = 0
-        self._least_distance_us = (recording.ended_us - recording.began_us) // PLACES
+        self._least_distance_us = (recording.ended_us - recording.began_us) // POSITIONS_MAX
 
-    def go_on(self, for_s: float) -> Hits:
+    def advance(self, for_s: float) -> SearchMatches:
         """Search for up to `for_s` seconds, and return all matches so far."""
         until_s = time.monotonic() + for_s
         at_us = list(self.hits.at_us)
@@ -43,9 +43,9 @@ class Search:
                 if self._view.log_total == total or not self._matches(self._view.log[-1]):
                     continue
                 lines += 1
-                place_us = max(0, self._view.heard_us - self._recording.began_us)
+                place_us = max(0, self._view.latest_event_us - self._recording.began_us)
                 if not at_us or place_us - at_us[-1] > self._least_distance_us:
                     at_us.append(place_us)
             self._next = last
-        self.hits = Hits(tuple(at_us), lines, whole=self._next == self._recording.count)
+        self.hits = SearchMatches(tuple(at_us), lines, whole=self._next == self._recording.count)
         return self.hits

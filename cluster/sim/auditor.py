@@ -18,7 +18,7 @@ class Auditor(Client):
     def __init__(self, world: World) -> None:
         super().__init__(world, 0, 10 * MS)
         self._remaining_reads: list[Operation] = [
-            *(Get(key) for key in world.judge.recent_keys),
+            *(Get(key) for key in world.checker.recent_keys),
             Scan(SLOT_PREFIX, SLOTS * 64),
         ]
         self.finished = False
@@ -28,23 +28,23 @@ class Auditor(Client):
         return self._world.policy.client
 
     @property
-    def waits_for(self) -> str:
+    def pending_description(self) -> str:
         return f"no node had responded to {self._remaining_reads[0]}" if self._remaining_reads else ""
 
     def _choose(self) -> Operation:
         return self._remaining_reads[0]
 
-    def done(self, operation: Operation, reply: Reply) -> None:
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":
             if isinstance(operation, Scan):
                 self._count_acknowledged(reply)
             self._remaining_reads.pop(0)
         self.finished = not self._remaining_reads
         if not self.finished:
-            super().done(operation, reply)
+            super().on_finished(operation, reply)
 
     def _count_acknowledged(self, reply: Reply) -> None:
         """Compare the scanned slots with the acknowledged writes, and send the counts to the monitors."""
-        acked = {slot: number for client in self._world.clients for slot, number in client.promised.items()}
+        acked = {slot: number for client in self._world.clients for slot, number in client.acked_slots.items()}
         count = count_acked(acked, {slot: int(value) for slot, value in reply.items})
-        self._world.judge.event(AckedCounted(self._world.now, count.acked, count.lost, count.examples))
+        self._world.checker.check_event(AckedCounted(self._world.now, count.acked, count.lost, count.examples))

@@ -10,7 +10,7 @@ import msgspec
 
 from cluster.core.errors import UsageError
 from cluster.core.policy import RaftPolicy
-from cluster.sim.setup import STEPS_MAX, Setup, policy_of, surroundings_of
+from cluster.sim.setup import STEPS_MAX, Setup, build_policy, sample_environment
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.check_names import display_check
 
@@ -34,7 +34,7 @@ def can_blame(setup: Setup) -> bool:
     return bool(setup.mistakes) and set(setup.mistakes) <= set(RaftPolicy.__struct_fields__)
 
 
-def blamed(setup: Setup, law: str, found_at: int) -> Blame:
+def find_culprit_step(setup: Setup, law: str, found_at: int) -> Blame:
     """Find the step that causes the violation of invariant `law`, which was detected at step `found_at`.
 
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
@@ -68,7 +68,7 @@ def _is_still_violated(setup: Setup, law: str, after: int) -> bool:
     simulation = SteppedRun(setup)
     simulation.advance(after)
     world = simulation.world
-    world.policy = policy_of(msgspec.structs.replace(setup, mistakes=()), surroundings_of(setup))
+    world.policy = build_policy(msgspec.structs.replace(setup, mistakes=()), sample_environment(setup))
     for host in world.hosts.values():
         if host.replica is not None:
             host.replica.retune(world.policy.raft)

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING
 
 from cluster.core.effects import FromClient
 from cluster.core.kv.ops import LEASE, LINEARIZABLE, NO_SESSION, Cas, Get, OpenSession, Operation, Put, Reply
-from cluster.core.kv.retries import NumberedWrite, Retries
+from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from cluster.sim.eras import HOT_KEYS
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
-from cluster.telemetry.histories import asked, outcome
+from cluster.telemetry.histories import completion_fields, invocation_value
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ class Client:
         self._world = world
         self.number = number
         self._think_us = think_us
-        self._rng = SeededDice(world.setup.seed, "client", number)
+        self._rng = SeededRng(world.setup.seed, "client", number)
         self._random = self._rng.random
         self.process = number
         self._voters = world.setup.voters
@@ -67,13 +67,13 @@ class Client:
         self._timeout_us = self._rng.choice(TIMEOUTS_US)
         self._read_percent = self._rng.choice(_READ_PERCENTAGES)
         self._lease_read_share = self._sample_lease_read_share() if lease_reads else 0.0
-        self.promised: dict[str, int] = {}  # slot -> last acknowledged number
+        self.acked_slots: dict[str, int] = {}  # slot -> last acknowledged number
         self._values_written = 0
         # The last value read from each hot key, which a compare-and-swap uses as its expected value.
         self._last_read_values: dict[str, str | None] = {}
         self._operation: Operation | None = None
         self._token = self._attempts = 0
-        self._retries = Retries(self._retry_policy())
+        self._retries = RetrySession(self._retry_policy())
         self._session_request: NumberedWrite | None = None  # the current operation, if it is sent in a session
         self._may_have_happened = False  # an earlier attempt may have taken effect
         self._timeout_at_us: Micros = 0
@@ -88,7 +88,7 @@ class Client:
 
     def _sample_lease_read_share(self) -> float:
         """Sample the share of lease reads. Client 1 never gets share 1, so that at least one client writes."""
-        share = SeededDice(self._world.setup.seed, "lease reads", self.number).choice(_LEASE_SHARES)
+        share = SeededRng(self._world.setup.seed, "lease reads", self.number).choice(_LEASE_SHARES)
         return share if self.number > 1 else min(_LEASE_SHARES)
 
     def _retry_policy(self) -> ClientPolicy:
@@ -96,7 +96,7 @@ class Client:
         policy = self._world.policy.client
         if policy.retry_without_session:
             return policy
-        uses_session = SeededDice(self._world.setup.seed, "sessions", self.number).chance(RETRYING_CLIENTS_SHARE)
+        uses_session = SeededRng(self._world.setup.seed, "sessions", self.number).chance(RETRYING_CLIENTS_SHARE)
         return ClientPolicy(attempts=ATTEMPTS_MAX) if uses_session else policy
 
     # ---- requests -----------------------------------------------------------------------------------------------
@@ -121,9 +121,9 @@ class Client:
         self._operation_began_us = self._world.now
         if self._lease_read_share < _ONLY_LEASE_READS and self._rng.chance(ROAMING_CHANCE):
             self.target = self._rng.choice(self._voters)
-        self.ask(self._retries.open_session_request() if self._retries.needs_session else self._choose())
+        self.send_operation(self._retries.open_session_request() if self._retries.needs_session else self._choose())
 
-    def ask(self, operation: Operation) -> None:
+    def send_operation(self, operation: Operation) -> None:
         """Send an operation to `target`. `on_finished` is called exactly once, whatever the outcome."""
         self._operation = operation
         self._attempts = 0
@@ -131,7 +131,7 @@ class Client:
         self._session_request = (
             self._retries.begin(operation) if self._retries.session and isinstance(operation, Put | Cas) else None
         )
-        self._write_history_line("invoke", asked(operation))
+        self._write_history_line("invoke", invocation_value(operation))
         self._send(operation)
 
     def _send(self, operation: Operation) -> None:
@@ -139,7 +139,8 @@ class Client:
         self._token = world.next_token()
         self._attempts += 1
         request = FromClient(
-            self._token, operation if self._session_request is None else self._retries.ask(self._session_request)
+            self._token,
+            operation if self._session_request is None else self._retries.build_request(self._session_request),
         )
         world.later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US),
@@ -153,7 +154,7 @@ class Client:
 
     def _deliver_request(self, sent: tuple[NodeId, FromClient]) -> None:
         target, request = sent
-        if self._world.hosts[target].ask(self, request):
+        if self._world.hosts[target].accept_request(self, request):
             self._world.messages += 1
             self._world.client_messages += 1
         else:
@@ -179,13 +180,13 @@ class Client:
 
     # ---- responses ----------------------------------------------------------------------------------------------
 
-    def answered(self, token: int, reply: Reply, node: NodeId) -> None:
+    def on_response(self, token: int, reply: Reply, node: NodeId) -> None:
         """Schedule the delivery of a node's response after the network latency."""
         self._world.later(
             _NETWORK_LATENCY_US + int(self._random() * _NETWORK_LATENCY_US), self._receive_reply, (token, reply, node)
         )
 
-    def lost(self, token: int) -> None:
+    def on_connection_lost(self, token: int) -> None:
         """Report a lost connection: the node crashed while it held this request."""
         self._fail_after_latency(token, Reply("unknown", error="connection lost"), self.target)
 
@@ -221,7 +222,7 @@ class Client:
         assert operation is not None
         if self._may_have_happened and reply.outcome == "fail":
             reply = Reply("unknown", error=reply.error, leader=reply.leader)
-        kind, value, error = outcome(operation, reply)
+        kind, value, error = completion_fields(operation, reply)
         if kind == "info" and self._should_retry(reply):
             self._choose_next_node(reply)
             self._send(operation)
@@ -232,12 +233,12 @@ class Client:
         if kind == "info":
             self.process += 1_000
         if self._session_request is not None:
-            self._retries.settle(self._session_request)
+            self._retries.finish(self._session_request)
         if reply.outcome == "ok":
             self._remember_reply(operation, reply)
         else:
             self._choose_next_node(reply)
-        self.done(operation, reply)
+        self.on_finished(operation, reply)
 
     def _should_retry(self, reply: Reply) -> bool:
         """Decide whether to retry after an unknown outcome.
@@ -247,17 +248,17 @@ class Client:
         retries = self._retries
         request = self._session_request
         if request is not None and reply.error == NO_SESSION:
-            retries.expired(request)
+            retries.mark_expired(request)
             return False
-        if self._attempts >= retries.attempts or (request is None and not retries.blind):
+        if self._attempts >= retries.attempts or (request is None and not retries.without_session):
             return False
         if request is None:
             return True
         self._may_have_happened = True
-        self._world.judge.done.retried += 1
+        self._world.checker.counters.retried += 1
         return True
 
-    def done(self, operation: Operation, reply: Reply) -> None:
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
         """Schedule the next operation: after the think time, or almost at once if the node was not the leader."""
         pause_us = 2 * MS if reply.error == NOT_LEADER else self._rng.tailed_us(self._think_us)
         self._schedule_next(pause_us)
@@ -268,9 +269,9 @@ class Client:
                 del self._last_read_values[next(iter(self._last_read_values))]
             self._last_read_values[operation.key] = reply.value
         elif isinstance(operation, OpenSession):
-            self._retries.opened(reply)
+            self._retries.handle_open_reply(reply)
         elif isinstance(operation, Put) and operation.key.startswith(SLOT_PREFIX):
-            self.promised[operation.key] = int(operation.value)
+            self.acked_slots[operation.key] = int(operation.value)
 
     def _choose_next_node(self, reply: Reply) -> None:
         self.target = reply.leader if reply.leader is not None else self._rng.choice(self._voters)
@@ -291,7 +292,7 @@ class Client:
             return  # the history contains only register operations
         assert isinstance(operation, (Get, Put, Cas))
         line = HistoryLine(self.process, kind, f, operation.key, value, self._world.now, node or self.target, error)
-        self._world.judge.history(line)
+        self._world.checker.history(line)
 
 
 class SteadyWriter(Client):
@@ -312,7 +313,7 @@ class SteadyWriter(Client):
         self._values_written += 1
         return Put(f"{SLOT_PREFIX}c{self.number}/{self._values_written % SLOTS}", str(self._values_written))
 
-    def done(self, operation: Operation, reply: Reply) -> None:
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
         self._schedule_next(STEADY_US)
 
 
@@ -345,7 +346,7 @@ class SingleOperationClient(Client):
     def _write_history_line(self, *_: object) -> None:
         """Record nothing: a user may write the same value twice, which the checker's history does not allow."""
 
-    def done(self, operation: Operation, reply: Reply) -> None:
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
         if reply.outcome == "ok":
             if self._succeeded is not None:
                 self._succeeded(reply, self.target)

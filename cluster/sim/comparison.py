@@ -11,11 +11,11 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.questions import happened_at
+from cluster.causes.questions import claims_at_step
 from cluster.causes.rendering import render, violation_text
-from cluster.causes.sentences import seconds, sentence_of_turn
+from cluster.causes.sentences import describe_turn, format_seconds
 from cluster.core.types import MS, NodeId
-from cluster.sim.future import Future
+from cluster.sim.future import Branch
 from cluster.telemetry.turns import Record, Turn
 
 _EVENTS_SHOWN_MAX: Final = 4  # of one step
@@ -28,7 +28,7 @@ class Comparison(msgspec.Struct, frozen=True):
     consequences: list[str]
 
 
-def compared(one: Future, other: Future) -> Comparison:
+def compare_branches(one: Branch, other: Branch) -> Comparison:
     """Run both branches to their ends and compare them."""
     both = (one, other)
     ends = [_end_of_run_text(run) for run in both]
@@ -37,7 +37,7 @@ def compared(one: Future, other: Future) -> Comparison:
         return Comparison([], [f"{one.name} and {other.name} are identical"])
     lines = [f"first difference: step {first_difference}"]
     for run in both:
-        events = [render(claim) for claim in happened_at(run.story, first_difference)] or ["no node event"]
+        events = [render(claim) for claim in claims_at_step(run.trace, first_difference)] or ["no node event"]
         lines += [f"  {run.name}  {text}" for text in events[:_EVENTS_SHOWN_MAX]]
         lines += [f"  {run.name}  and {len(events) - _EVENTS_SHOWN_MAX} more"] * (len(events) > _EVENTS_SHOWN_MAX)
     divergence = lines
@@ -53,9 +53,9 @@ def compared(one: Future, other: Future) -> Comparison:
     return Comparison(divergence, lines)
 
 
-def _first_different_step(one: Future, other: Future) -> int | None:
+def _first_different_step(one: Branch, other: Branch) -> int | None:
     """Return the first step at which the two traces differ, or None if they are identical."""
-    records = ((trace.turns, trace.losses, trace.happenings) for trace in (one.story, other.story))
+    records = ((trace.turns, trace.losses, trace.events) for trace in (one.trace, other.trace))
     steps = [_first_difference(left, right) for left, right in zip(*records, strict=True)]
     return min((step for step in steps if step is not None), default=None)
 
@@ -74,21 +74,21 @@ def _comparison_key(record: Record | None) -> object:
     )
 
 
-def _next_election(run: Future, step: int) -> Turn | None:
+def _next_election(run: Branch, step: int) -> Turn | None:
     """Return the first turn from `step` on in which a node becomes leader."""
-    roles = ((turn, turn.change("role")) for turn in run.story.since(step - 1))
+    roles = ((turn, turn.change("role")) for turn in run.trace.since(step - 1))
     return next((turn for turn, role in roles if role is not None and role.after == "leader"), None)
 
 
-def _election_text(run: Future, turn: Turn | None) -> str:
+def _election_text(run: Branch, turn: Turn | None) -> str:
     if turn is None:
         return "no further leader is elected"
-    winning_vote = run.story.message(turn.trigger)
-    sentence = sentence_of_turn(turn, None if winning_vote is None else winning_vote.sent)
-    return f"step {turn.step}, {seconds(turn.at_us)}: {sentence}"
+    winning_vote = run.trace.message(turn.trigger)
+    sentence = describe_turn(turn, None if winning_vote is None else winning_vote.sent)
+    return f"step {turn.step}, {format_seconds(turn.at_us)}: {sentence}"
 
 
-def _delay_text(other: Future, one_turn: Turn | None, other_turn: Turn | None) -> list[str]:
+def _delay_text(other: Branch, one_turn: Turn | None, other_turn: Turn | None) -> list[str]:
     """Describe how much later or sooner the `other` branch elects a leader, if the difference is at least 1 ms."""
     if one_turn is None or other_turn is None:
         return []
@@ -98,10 +98,10 @@ def _delay_text(other: Future, one_turn: Turn | None, other_turn: Turn | None) -
     return [f"  {other.name} elects its next leader {abs(late_us) // MS:,} ms {'later' if late_us > 0 else 'sooner'}"]
 
 
-def _end_of_run_text(run: Future) -> str:
+def _end_of_run_text(run: Branch) -> str:
     outcome = run.outcome()
-    trace = run.story
-    last = run.story.steps
+    trace = run.trace
+    last = run.trace.steps
     found = outcome.violation
     leaders: list[NodeId] = [node for node in run.setup.members if trace.value(node, "role", last) == "leader"]
     leadership = (

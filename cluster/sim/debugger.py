@@ -12,44 +12,44 @@ from typing import Any, ClassVar, Final
 import msgspec
 
 from cluster.causes import lines
-from cluster.causes.questions import happened_at, written
-from cluster.causes.reader import NO_TURN_TEXT, Answer, NotReached, Reader, Write
-from cluster.causes.reasons import Reason, reasons_of
-from cluster.causes.sentences import seconds
+from cluster.causes.questions import claims_at_step, writes_submitted_at
+from cluster.causes.reader import NO_TURN_TEXT, Answer, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.sentences import format_seconds
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
-from cluster.sim.blame import blamed, can_blame
-from cluster.sim.comparison import compared
-from cluster.sim.future import Future
-from cluster.sim.node_contents import inside
+from cluster.sim.blame import can_blame, find_culprit_step
+from cluster.sim.comparison import compare_branches
+from cluster.sim.future import Branch
+from cluster.sim.node_contents import describe_node_part
 from cluster.sim.overrides import Override, StepAction
-from cluster.sim.overrides import written as override_written
-from cluster.sim.repro import repro_of
-from cluster.sim.repro import written as repro_written
-from cluster.sim.setup import Setup, surroundings_of
+from cluster.sim.overrides import format_override as override_written
+from cluster.sim.repro import build_repro
+from cluster.sim.repro import encode_repro as repro_written
+from cluster.sim.setup import Setup, sample_environment
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 
-FUTURES_MAX: Final = 12
+BRANCHES_MAX: Final = 12
 BLAME_HINT: Final = "Run 'blame' to find the step where an injected bug takes effect."
 
 
-class Debugger(Reader[Future]):
+class Debugger(ReadOnlyDebugger[Branch]):
     """Debugs one simulated run and its branches. `write(name, data)` must write a file atomically."""
 
-    def __init__(self, setup: Setup, write: Write) -> None:
-        super().__init__(Future("a", setup), write)
+    def __init__(self, setup: Setup, write: WriteFile) -> None:
+        super().__init__(Branch("a", setup), write)
         self._branches = {"a": self.run}
         self._last_steps: dict[str, int] = {}  # branch name -> the step at which the user left it
 
     @property
-    def futures(self) -> Mapping[str, Future]:
+    def branches(self) -> Mapping[str, Branch]:
         return self._branches
 
     def _describe_state(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
         hosts = self.run.world_at(self.step).hosts
-        return [line for node in nodes for line in (f"{node} {part}", *inside(hosts[node], part))]
+        return [line for node in nodes for line in (f"{node} {part}", *describe_node_part(hosts[node], part))]
 
     def _why_with_hint(self, request: lines.Why) -> Answer:
         """Answer `why`, and suggest `blame` after a violation. The hint is only text: it is not one of the causes."""
@@ -62,16 +62,18 @@ class Debugger(Reader[Future]):
         outcome = self.run.outcome()
         found = outcome.violation
         if found is None:
-            raise NotReached(f"nothing to blame: no invariant is violated in {self.run.played:,} steps")
-        blame = blamed(self.run.setup, found.light, outcome.at_step)
+            raise NotReached(f"nothing to blame: no invariant is violated in {self.run.steps_available:,} steps")
+        blame = find_culprit_step(self.run.setup, found.light, outcome.at_step)
         self.step = blame.step
         several = len(self.run.setup.mistakes) > 1
         mistakes = " and ".join(self.run.setup.mistakes)
         bugs = "the bugs are" if several else "the bug is"
-        reasons = reasons_of([*happened_at(self.run.story, blame.step), *written(self.run.story, blame.step)])
+        reasons = render_reasons(
+            [*claims_at_step(self.run.trace, blame.step), *writes_submitted_at(self.run.trace, blame.step)]
+        )
         causes = "cause" if several else "causes"
         return self._answer_with(
-            f"step {blame.step}, {seconds(self.run.at_us(blame.step))}: {mistakes} {causes} the violation",
+            f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {mistakes} {causes} the violation",
             *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_TURN_TEXT)]),
             f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.law)}). "
             "If fixed after it, the violation still occurs.",
@@ -85,11 +87,11 @@ class Debugger(Reader[Future]):
         if not request.message:
             request = msgspec.structs.replace(request, message=self._next_message())
         number = request.message
-        message = self.run.story.message(number)
+        message = self.run.trace.message(number)
         end = None if message is None else message.taken or message.lost
         if message is None or message.sent.step > self.step:
-            self.run.letter(number)
-            known = self.run.story.message(number)
+            self.run.find_message(number)
+            known = self.run.trace.message(number)
             if known is None:
                 raise UsageError(self._no_message_text(number))
             raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
@@ -106,13 +108,13 @@ class Debugger(Reader[Future]):
         """Return the id of the selected message, or else of the message that the next step delivers."""
         if self._current_hit is not None and self._current_hit.message:
             number = self._current_hit.message
-            if any(turn.trigger == number for turn in self.run.story.at(self.step)):
+            if any(turn.trigger == number for turn in self.run.trace.at(self.step)):
                 self.step -= 1  # go back to before the delivery, where the message can still be dropped
             return number
-        self.run.play_to(self.step + 1)
-        numbers = [turn.trigger for turn in self.run.story.at(self.step + 1) if turn.sender]
+        self.run.advance_to(self.step + 1)
+        numbers = [turn.trigger for turn in self.run.trace.at(self.step + 1) if turn.sender]
         if not numbers:
-            taken = any(turn.sender for turn in self.run.story.at(self.step))
+            taken = any(turn.sender for turn in self.run.trace.at(self.step))
             hint = f"; for the message of step {self.step}, use 'back' first" if taken else ""
             raise UsageError(
                 f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"
@@ -121,7 +123,7 @@ class Debugger(Reader[Future]):
 
     def _apply_command(self, request: lines.LabCommand) -> Answer:
         command = request.command
-        if isinstance(command, model.Skew | model.Drift) and surroundings_of(self.run.setup).lease_reads:
+        if isinstance(command, model.Skew | model.Drift) and sample_environment(self.run.setup).lease_reads:
             raise UsageError(
                 f"{command.verb} cannot start mid-run because this run uses lease reads; put it in a --script file"
             )
@@ -129,32 +131,38 @@ class Debugger(Reader[Future]):
 
     def _create_branch(self, action: StepAction, what: str = "") -> Answer:
         """Create a branch that applies an action before the next step, and switch to it. `what` extends the output."""
-        name = next((message for message in ascii_lowercase[:FUTURES_MAX] if message not in self.futures), "")
+        name = next((message for message in ascii_lowercase[:BRANCHES_MAX] if message not in self.branches), "")
         if not name:
-            raise UsageError(f"cannot create another branch: the limit is {FUTURES_MAX}")
+            raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
         override = override_written(Override(self.step + 1, action))
         kept = [line for line in self.run.setup.overrides if int(line.split()[1]) <= self.step + 1]
         setup = msgspec.structs.replace(self.run.setup, overrides=(*kept, override))
-        branch = Future(name, setup, self.run.name, self.step)
-        branch.play_to(self.step + 1)
+        branch = Branch(name, setup, self.run.name, self.step)
+        branch.advance_to(self.step + 1)
         self._branches[name] = branch
         self._switch_branch(branch, self.step)
-        return self._answer_with(f"branch {name} (from {branch.parent} at step {self.step}): {branch.deed}{what}")
+        return self._answer_with(
+            f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{what}"
+        )
 
-    def _switch_branch(self, branch: Future, step: int) -> None:
+    def _switch_branch(self, branch: Branch, step: int) -> None:
         self._last_steps[self.run.name] = self.step
         self.run = branch
         self.step = step
 
-    def _switch_or_list(self, request: lines.Futures) -> Answer:
+    def _switch_or_list(self, request: lines.Branches) -> Answer:
         if request.name:
             branch = self._get_branch(request.name)
             self._switch_branch(branch, self._last_steps.get(branch.name, self.step))
             return self._go_to_step(self.step)
         listing = []
-        for branch in self.futures.values():
+        for branch in self.branches.values():
             marker = "*" if branch is self.run else " "
-            origin = f"from {branch.parent} at step {branch.began}: {branch.deed}" if branch.parent else "original run"
+            origin = (
+                f"from {branch.parent} at step {branch.fork_step}: {branch.branch_command}"
+                if branch.parent
+                else "original run"
+            )
             listing.append(f"{marker} {branch.name}  {origin}")
         return self._answer_with(*listing)
 
@@ -162,34 +170,34 @@ class Debugger(Reader[Future]):
         """Return to the parent branch, at the step where the current branch began."""
         if not self.run.parent:
             raise UsageError("nothing to undo: this is the original run")
-        self._switch_branch(self.futures[self.run.parent], self.run.began)
+        self._switch_branch(self.branches[self.run.parent], self.run.fork_step)
         return self._go_to_step(self.step)
 
-    def _get_branch(self, name: str) -> Future:
-        if name not in self.futures:
-            raise UsageError(f"unknown branch {name!r} (choose from {', '.join(self.futures)})")
-        return self.futures[name]
+    def _get_branch(self, name: str) -> Branch:
+        if name not in self.branches:
+            raise UsageError(f"unknown branch {name!r} (choose from {', '.join(self.branches)})")
+        return self.branches[name]
 
     def _compare(self, request: lines.Compare) -> Answer:
         other = request.name or self.run.parent
         if not other:
             raise UsageError("no branch to compare with: create one with 'drop m906' or a fault such as 'crash leader'")
-        comparison = compared(self._get_branch(other), self.run)
+        comparison = compare_branches(self._get_branch(other), self.run)
         answer = self._answer_with(*comparison.divergence, *comparison.consequences)
         return msgspec.structs.replace(answer, summary_line=len(comparison.divergence))
 
     def _save(self, request: lines.Save) -> Answer:
         outcome = self.run.outcome()
-        self._write(request.file, repro_written(repro_of(outcome)))
+        self._write(request.file, repro_written(build_repro(outcome)))
         command = f"faultline sim --repro {quote_path(request.file)}"
         return self._answer_with(f"{request.file}: saved; '{command}' replays this branch{self._verdict()}")
 
-    answers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
-        **Reader.answers,
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
+        **ReadOnlyDebugger.handlers,
         lines.Drop: _drop_or_delay,
         lines.DelayMessage: _drop_or_delay,
         lines.LabCommand: _apply_command,
-        lines.Futures: _switch_or_list,
+        lines.Branches: _switch_or_list,
         lines.Undo: _undo,
         lines.Compare: _compare,
         lines.Save: _save,

@@ -16,7 +16,7 @@ from cluster.core.types import Micros, NodeId
 T = TypeVar("T")
 
 
-class SeededDice:
+class SeededRng:
     """An independent random stream, identified by a seed and a `path` such as `"disk", "n1"`."""
 
     __slots__ = ("random",)

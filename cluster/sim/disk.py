@@ -18,8 +18,8 @@ import msgspec
 from cluster.core.raft.messages import Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros, NodeId
-from cluster.sim.dice import SeededDice
-from cluster.sim.stages import Forget, Recovered, Stage
+from cluster.sim.dice import SeededRng
+from cluster.sim.stages import RecoveredState, RemoveSegments, Stage
 from cluster.storage import wal
 from cluster.storage.wal_writer import WalWriter
 
@@ -38,7 +38,7 @@ class Disk:
         self,
         node: NodeId,
         typical_us: Micros,
-        dice: SeededDice,
+        dice: SeededRng,
         later: Callable[[Micros, Callable[[int], None], int], None],
         durable: Callable[[int], None],
     ) -> None:
@@ -47,7 +47,7 @@ class Disk:
         self._rng = dice
         self._later = later
         self._durable = durable
-        self._files = Files(node, dice.randrange(1 << 32))
+        self._files = DiskFiles(node, dice.randrange(1 << 32))
         self._waiting: list[Persist] = []
         self._stages: deque[Stage] = deque()
         self._writing = b""
@@ -112,7 +112,7 @@ class Disk:
             self._writing = b""
         elif isinstance(stage, Snapshot):
             self._files.snapshot = stage
-        elif self._files.forget_one(stage.keep_from):
+        elif self._files.remove_oldest_segment(stage.keep_from):
             self._stages.append(stage)
 
     # ---- crash and recovery -------------------------------------------------------------------------------------
@@ -134,7 +134,7 @@ class Disk:
 
     def wipe(self) -> None:
         """Delete everything. The node must be down."""
-        self._files = Files(self._node, self._rng.randrange(1 << 32))
+        self._files = DiskFiles(self._node, self._rng.randrange(1 << 32))
 
     def _tear_write(self, data: bytes) -> bytes:
         roll = self._rng.randrange(4)
@@ -150,7 +150,7 @@ class Disk:
                 torn[at : at + SECTOR_BYTES] = bytes(len(torn[at : at + SECTOR_BYTES]))
         return bytes(torn)
 
-    def recover(self) -> Recovered:
+    def recover(self) -> RecoveredState:
         """Read the log back with the real decoder. Raise `CorruptLog` if it is damaged, which indicates a bug."""
         return self._files.recover()
 
@@ -170,11 +170,11 @@ def _stages(group: list[Persist]) -> list[Stage]:
             last = persist
     stages.append(group[begin:])
     if last is not None:
-        stages.append(Forget(last.keep_from))
+        stages.append(RemoveSegments(last.keep_from))
     return stages
 
 
-class Files:
+class DiskFiles:
     """The contents of a disk: the log segments by number, oldest first, and the newest snapshot."""
 
     def __init__(self, node: NodeId, salt: int) -> None:
@@ -194,7 +194,7 @@ class Files:
 
     def encode(self, persists: list[Persist]) -> bytes:
         """Return the bytes of one write. Start a new segment if the current one has no room for them."""
-        records = self._writer.records
+        records = self._writer.encode_persist
         if len(persists) == 1:
             return self._encode_into_segment(lambda: records(persists[0]))
         return self._encode_into_segment(lambda: b"".join(map(records, persists)))
@@ -211,7 +211,7 @@ class Files:
         full = size + len(data) > SEGMENT_BYTES
         if full or (size == wal.SEGMENT_HEADER_BYTES and number > 1):
             writer.rewind(sequence, origin)
-            data = writer.opening() + encode()
+            data = writer.encode_origin() + encode()
         if full:
             number += 1
             self._create(number, sequence + 1)
@@ -221,13 +221,13 @@ class Files:
     def append(self, data: bytes) -> None:
         """Append `data`, and mark it and everything before it as durable."""
         self._segments[self._newest_segment] += data
-        self._writer.all_synced()
+        self._writer.mark_synced()
 
     def append_torn(self, data: bytes) -> None:
         """Append the part of a write that survived a crash. Recovery detects where the valid records end."""
         self._segments[self._newest_segment] += data
 
-    def forget_one(self, keep_from: int) -> bool:
+    def remove_oldest_segment(self, keep_from: int) -> bool:
         """Remove the oldest segment if it has no entry at or after `keep_from`. Return whether it was removed."""
         oldest = next(iter(self._segments))
         if self._origins.get(oldest + 1, keep_from) >= keep_from:
@@ -236,19 +236,21 @@ class Files:
         self._origins.pop(oldest, None)
         return True
 
-    def recover(self) -> Recovered:
+    def recover(self) -> RecoveredState:
         """Replay the segments, truncate a torn tail, and prepare the writer to append after it."""
         replay = wal.Replay()
         offset = 0
         for number, segment in self._segments.items():
-            offset = replay.segment(bytes(segment), f"{self._node}/wal-{number}", last=number == self._newest_segment)
+            offset = replay.apply_segment(
+                bytes(segment), f"{self._node}/wal-{number}", last=number == self._newest_segment
+            )
         del self._segments[self._newest_segment][offset:]
         last_term = replay.entries[-1].term if replay.entries else replay.base_term or 0
         self._writer = WalWriter(self._salt, replay.sequence, wal.Origin(replay.last_index, last_term, replay.hard))
         self._origins = dict(replay.origins)
         snapshot = self.snapshot
-        if replay.meet(snapshot, self._node) and snapshot is not None:
-            self.append(self._encode_into_segment(lambda: self._writer.reset(snapshot.index, snapshot.term)))
-        return Recovered(
+        if replay.reconcile(snapshot, self._node) and snapshot is not None:
+            self.append(self._encode_into_segment(lambda: self._writer.encode_reset(snapshot.index, snapshot.term)))
+        return RecoveredState(
             replay.hard, replay.entries, snapshot, (replay.first_index - 1, replay.base_term or 0), replay.committed
         )

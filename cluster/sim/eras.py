@@ -6,7 +6,7 @@ finish with it and free its history.
 
 from __future__ import annotations
 
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 
 HOT_KEYS = 3
 OPERATIONS_PER_KEY = 200
@@ -19,7 +19,7 @@ class HotKeyChooser:
         self.key_generation = 0
         self._keys_chosen = 0
 
-    def next(self, dice: SeededDice) -> str:
+    def next(self, dice: SeededRng) -> str:
         self._keys_chosen += 1
         if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
             self.key_generation = self.key_generation + 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 
-class Exercised(msgspec.Struct):
+class RunCounters(msgspec.Struct):
     """The counters of one run, or the sum of several. A run that exercised nothing proves nothing."""
 
     crashes: int = 0
@@ -39,6 +39,6 @@ class Exercised(msgspec.Struct):
             + self.transfers
         )
 
-    def add(self, other: Exercised) -> None:
+    def add(self, other: RunCounters) -> None:
         for field in self.__struct_fields__:
             setattr(self, field, getattr(self, field) + getattr(other, field))

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.net.wire import CONTROL, heard_frames
+from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry import events as e
-from cluster.telemetry.control import HistoryLine, Turns
+from cluster.telemetry.control import HistoryLine, TraceBatch
 from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, NEW_NODE, RECORD, START, LostMessage, Record, SentMessage, Turn, Value
 
@@ -139,14 +139,14 @@ class _FlightRecorder:
             *(item for item in self._window if not isinstance(item, _NodeStep | LossReport)),
         ]
         for start in range(0, len(events), _ITEMS_PER_FRAME):
-            yield from heard_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
+            yield from encode_event_frames(tuple(events[start : start + _ITEMS_PER_FRAME]))
 
     def _turn_frames(self) -> Iterator[bytes]:
         """Yield frames in the order of the run: a reader uses that order for steps at the same time."""
         for node, reports in groupby(self._turn_reports(), key=lambda report: report[0]):
             notes = [note for _, note in reports]
             for start in range(0, len(notes), _ITEMS_PER_FRAME):
-                yield CONTROL.encode(Turns(node, encode_turn_reports(notes[start : start + _ITEMS_PER_FRAME])))
+                yield CONTROL.encode(TraceBatch(node, encode_turn_reports(notes[start : start + _ITEMS_PER_FRAME])))
 
     def _turn_reports(self) -> Iterator[tuple[NodeId, Note | LossReport]]:
         for node, fields in self._earlier_fields.items():

@@ -11,13 +11,13 @@ from typing import Final
 
 from cluster.causes.entries import first_step_with_entry
 from cluster.causes.lines import ALIASES
-from cluster.causes.patterns import Hit, Pattern, hits
-from cluster.causes.story import Message, Story
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.story import RunTrace, TracedMessage
 from cluster.check.violation import Violation
 from cluster.commands import display_command
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
-from cluster.sim.run import Outcome, outcome_of
+from cluster.sim.run import Outcome, build_outcome
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
@@ -27,7 +27,7 @@ RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
 _STEPS_AT_ONCE = 1_000  # steps to simulate between two checks of a search condition
 
 
-class Future:
+class Branch:
     """A simulated run that implements the `DebuggableRun` protocol.
 
     Attributes:
@@ -45,9 +45,9 @@ class Future:
         self.name = name
         self.setup = setup
         self.parent = parent
-        self.began = began
-        self.story = Story()
-        self._turn_recorder = TurnRecorder(self.story.add)
+        self.fork_step = began
+        self.trace = RunTrace()
+        self._turn_recorder = TurnRecorder(self.trace.add)
         self._stepped_run = SteppedRun(setup, turn_recorder=self._turn_recorder)
 
     @property
@@ -60,7 +60,7 @@ class Future:
         return self.setup.mistakes
 
     @property
-    def played(self) -> int:
+    def steps_available(self) -> int:
         """The number of steps simulated so far."""
         return self._stepped_run.world.steps
 
@@ -75,11 +75,11 @@ class Future:
         return self._stepped_run.violation
 
     @property
-    def broken_at(self) -> int:
-        return self.played
+    def violation_step(self) -> int:
+        return self.steps_available
 
     @property
-    def deed(self) -> str:
+    def branch_command(self) -> str:
         """The command that created this branch, as it is displayed, or "" for the original run."""
         if not self.parent:
             return ""
@@ -97,11 +97,11 @@ class Future:
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return None if self._turn_recorder.times[-1] < at_us else bisect_right(self._turn_recorder.times, at_us) - 1
 
-    def play_to(self, step: int) -> bool:
+    def advance_to(self, step: int) -> bool:
         """Simulate up to `step`. Return False if the run ends earlier."""
-        if step > self.played and not self.over:
-            self._stepped_run.advance(step - self.played)
-        return step <= self.played
+        if step > self.steps_available and not self.over:
+            self._stepped_run.advance(step - self.steps_available)
+        return step <= self.steps_available
 
     def world_at(self, step: int) -> World:
         """Replay the run up to `step` and return its world, a separate copy that the caller owns."""
@@ -117,29 +117,29 @@ class Future:
     def outcome(self) -> Outcome:
         """Finish the run and return its outcome."""
         self.finish()
-        return outcome_of(self._stepped_run)
+        return build_outcome(self._stepped_run)
 
-    def letter(self, number: int) -> Message | None:
+    def find_message(self, number: int) -> TracedMessage | None:
         """Simulate until a message is received or lost, and return it. Return None if `number` is not a message id."""
         while not self.over and not self._has_outcome(number):
             self._stepped_run.advance(_STEPS_AT_ONCE)
-        return self.story.message(number)
+        return self.trace.message(number)
 
-    def gets(self, node: NodeId, index: int) -> int | None:
+    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
         """Simulate until the log of `node` first reaches `index`. Return that step, or None if it never does."""
-        while (step := first_step_with_entry(self.story, node, index)) is None and not self.over:
+        while (step := first_step_with_entry(self.trace, node, index)) is None and not self.over:
             self._stepped_run.advance(_STEPS_AT_ONCE)
         return step
 
     def _has_outcome(self, number: int) -> bool:
-        message = self.story.message(number)
+        message = self.trace.message(number)
         return self._stepped_run.world.order >= number if message is None else bool(message.taken or message.lost)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         """Yield the matches after step `after`, simulating further steps on demand."""
         while True:
-            known = self.played
-            yield from hits(self.story, pattern, after)
+            known = self.steps_available
+            yield from find_hits(self.trace, pattern, after)
             if self.over:
                 return
             after = max(after, known)

@@ -16,18 +16,18 @@ from traceback import extract_tb
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.core.clock import NodeClock
-from cluster.core.effects import Answer, FromClient, FromClients, Order, ReplicaInput, Report, SendGossip, SendPeer
-from cluster.core.errors import FaultlineError, LawBroken
+from cluster.core.effects import FromClient, FromClients, Order, ReplicaInput, Report, SendGossip, SendPeer, SendReply
+from cluster.core.errors import FaultlineError, InvariantViolation
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import NodeFault
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from cluster.sim.disk import Disk
 from cluster.sim.network import Link
-from cluster.sim.setup import Surroundings
+from cluster.sim.setup import SimEnvironment
 from cluster.telemetry.events import ClockGap, NodeReady, ProcessChanged, TermRun
-from cluster.telemetry.states import EdgeFigures
+from cluster.telemetry.states import ProcessMetrics
 
 if TYPE_CHECKING:
     from cluster.sim.clients import Client
@@ -63,9 +63,9 @@ class Host:
         "_timer_due_us",
         "_timer_us",
         "_world",
-        "beating",
         "disk",
         "epoch",
+        "handling_heartbeat",
         "links",
         "node",
         "number",
@@ -75,20 +75,20 @@ class Host:
         "shown_runs",
     )
 
-    def __init__(self, world: World, node: NodeId, around: Surroundings) -> None:
+    def __init__(self, world: World, node: NodeId, around: SimEnvironment) -> None:
         self._world = world
         self.node = node
         self._batch_us = around.batch_us
         self.number = int(node[1:])
-        self.disk = Disk(node, around.disk_us, SeededDice(world.setup.seed, "disk", node), world.later, self._durable)
+        self.disk = Disk(node, around.disk_us, SeededRng(world.setup.seed, "disk", node), world.later, self._durable)
         self.links: dict[NodeId, Link] = {}
         self.replica: Replica | None = None
         self.epoch = 0
         # The last state that the monitors saw, and the term runs of the log in that state.
         self.seen: tuple[Any, ...] | None = None
         self.shown_runs: tuple[TermRun, ...] = ()
-        self.paused = self.beating = False
-        self._offset_us = SeededDice(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
+        self.paused = self.handling_heartbeat = False
+        self._offset_us = SeededRng(world.setup.seed, "clock", node).randrange(_CLOCK_START_MAX_US)
         self._fault = NodeFault(node)
         self._clock: NodeClock | None = None  # None until the first clock fault
         self._timer_us: Micros = NEVER_US  # the deadline of the armed timer, in simulation time
@@ -106,7 +106,7 @@ class Host:
         setup = self._world.setup
         recovered = self.disk.recover()
         self.epoch += 1
-        rng = SeededDice(setup.seed, "node", self.node, self.epoch)
+        rng = SeededRng(setup.seed, "node", self.node, self.epoch)
         hard = recovered.hard
         entries = recovered.entries
         snapshot = recovered.snapshot
@@ -120,13 +120,13 @@ class Host:
         raft = self.replica.raft
         last_term = entries[-1].term if entries else base[1]
         group = None if raft is None else raft.config_at(recovered.committed[0])
-        world.judge.event(
+        world.checker.check_event(
             NodeReady(
                 self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, group
             )
         )
         self.take(_TICK)
-        world.judge.look_at(self)  # check the recovered state before any message changes it
+        world.checker.check_state(self)  # check the recovered state before any message changes it
 
     def crash(self) -> None:
         """Kill the process. SIGKILL and power loss are modelled alike: unsynced writes may be lost."""
@@ -141,7 +141,7 @@ class Host:
         self._report_process("down", "SIGKILL")
         self._world.trace.add((self._world.now, self.number, "crashes"))
         for token, client in self._open_requests.items():
-            client.lost(token)
+            client.on_connection_lost(token)
         self._open_requests = {}
 
     def pause(self) -> None:
@@ -159,7 +159,7 @@ class Host:
         backlog = self._backlog
         self._backlog = []
         if gap_us > world.policy.freeze_gap_us:
-            world.judge.event(ClockGap(self.node, world.now, gap_us))
+            world.checker.check_event(ClockGap(self.node, world.now, gap_us))
             self.take(Froze(gap_us))
         for input in backlog:
             if world.turn_recorder is not None:
@@ -182,14 +182,14 @@ class Host:
                 self._arm_timer(self.replica.deadline())
         self.disk.set_fault(fault.disk, fault.disk_delay_us)
 
-    def order(self, verb: str, argument: str) -> None:
+    def send_command(self, verb: str, argument: str) -> None:
         """Pass an operator command to the replica. It is ignored if the process is down or paused."""
         if self.replica is not None and not self.paused:
             self.take(Order(verb, argument))
 
     def _report_process(self, state: str, why: str) -> None:
         world = self._world
-        world.judge.tell(world.recorded(ProcessChanged(world.now, self.node, state, 0, self.epoch, why)))
+        world.checker.emit(world.record_event(ProcessChanged(world.now, self.node, state, 0, self.epoch, why)))
 
     # ---- inputs -------------------------------------------------------------------------------------------------
 
@@ -207,7 +207,7 @@ class Host:
             return False
         return True
 
-    def ask(self, client: Client, request: FromClient) -> bool:
+    def accept_request(self, client: Client, request: FromClient) -> bool:
         """Accept a client request. Return False if the process is down."""
         if self.replica is None:
             return False
@@ -247,7 +247,7 @@ class Host:
         except FaultlineError:
             raise  # the replica detected an invariant violation, or rejected an operator command
         except Exception as error:
-            raise LawBroken(NO_FAILURE, f"{self.node}: {_describe_exception(error)}") from error
+            raise InvariantViolation(NO_FAILURE, f"{self.node}: {_describe_exception(error)}") from error
         if turn_recorder is not None:
             turn_recorder.set_effects(effects)
         for effect in effects:
@@ -255,13 +255,13 @@ class Host:
                 self.links[effect.to].send(effect.message)
             else:
                 _PERFORM[type(effect)](self, effect)
-        if world.judge.changed:
-            world.judge.look_at(self)
+        if world.checker.changed:
+            world.checker.check_state(self)
         if replica.due_us < self._timer_due_us:
             self._arm_timer(replica.due_us)
 
     def _report(self, report: Report) -> None:
-        self._world.judge.report(self, report.event)
+        self._world.checker.report(self, report.event)
 
     def _persist(self, persist: Persist) -> None:
         self.disk.submit(persist)
@@ -269,24 +269,24 @@ class Host:
     def _gossip(self, effect: SendGossip) -> None:
         self.links[effect.to].send_gossip(effect.message)
 
-    def _answer(self, answer: Answer) -> None:
+    def _answer(self, answer: SendReply) -> None:
         client = self._open_requests.pop(answer.token, None)
         if client is not None:
-            client.answered(answer.token, answer.reply, self.node)
+            client.on_response(answer.token, answer.reply, self.node)
 
     def protocol_now(self) -> Micros:
         """Return the time on the node's clock, including its offset, skew and drift."""
         now = self._world.now
         return (now if self._clock is None else self._clock.now(now)) + self._offset_us
 
-    def figures(self, now: Micros) -> EdgeFigures:
+    def metrics(self, now: Micros) -> ProcessMetrics:
         """Return the machine's metrics at node time `now`. Metrics that are too costly to simulate are zero."""
         replica = self.replica
         world = self._world
         raft = replica.raft if replica is not None else None
         busy_us = 0 if self.disk.idle else max(1, raft.disk_busy_us(now) if raft is not None else 0)
         skew_us = 0 if self._clock is None else self._clock.offset_us(world.now)
-        return EdgeFigures(self.epoch, busy_us, 0, 0, 0, (), (), 0, 0, skew_us)
+        return ProcessMetrics(self.epoch, busy_us, 0, 0, 0, (), (), 0, 0, skew_us)
 
     def _disarm_timer(self) -> None:
         self._timer_us = self._timer_due_us = NEVER_US
@@ -322,7 +322,7 @@ _TICK = Tick()
 _PERFORM: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
     Report: Host._report,
-    Answer: Host._answer,
+    SendReply: Host._answer,
     SendGossip: Host._gossip,
 }
 

@@ -53,7 +53,7 @@ class Housekeeper(Client):
         """The generation before which all keys may be deleted."""
         return self._previous_generation - GENERATIONS_KEPT
 
-    def done(self, operation: Operation, reply: Reply) -> None:
+    def on_finished(self, operation: Operation, reply: Reply) -> None:
         """Advance the round. A failed deletion or compaction is not retried, because the next one covers it."""
         if isinstance(operation, Compact):
             self._revision = 0
@@ -65,4 +65,4 @@ class Housekeeper(Client):
             self._removed_before = self._removable
         else:
             self._revision = reply.revision if reply.outcome == "ok" else 0
-        super().done(operation, reply)
+        super().on_finished(operation, reply)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from cluster.check.invariants import Monitors
 from cluster.check.linearizability import LiveChecker
 from cluster.check.violation import Violation
-from cluster.core.effects import LeaderCommitted, Marked, ReplicaEvent
+from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent
 from cluster.core.raft.ready import (
     MembershipChanged,
     RoleChanged,
@@ -29,11 +29,11 @@ from cluster.core.raft.ready import (
 )
 from cluster.core.types import Role
 from cluster.sim.eras import generation_of_key
-from cluster.sim.exercised import Exercised
+from cluster.sim.exercised import RunCounters
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.events import Event, NodeState, TermRun
-from cluster.telemetry.reports import event_of
-from cluster.telemetry.states import state_of
+from cluster.telemetry.reports import to_telemetry_event
+from cluster.telemetry.states import build_node_state
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 # The reports that a monitor reads. After those in `_REPORTS_WITH_STATE`, the node's full state is checked too.
 _MONITORED_REPORTS = frozenset(
-    {RoleChanged, VoteDecided, Truncated, StorageStalled, Marked, LeaderCommitted, MembershipChanged}
+    {RoleChanged, VoteDecided, Truncated, StorageStalled, AppliedDigest, LeaderCommitted, MembershipChanged}
 )
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
@@ -53,7 +53,7 @@ HOT_KEYS_KEPT = 24
 RunListener = Callable[[Event | HistoryLine], None]
 
 
-class Violated(Exception):
+class ViolationFound(Exception):
     """Raised to leave the event loop when an invariant is violated."""
 
     def __init__(self, violation: Violation) -> None:
@@ -61,7 +61,7 @@ class Violated(Exception):
         self.violation = violation
 
 
-class Judge:
+class RunChecker:
     """Runs the checks of one simulation. Any method that detects a violation raises `ViolationFound`."""
 
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
@@ -71,7 +71,7 @@ class Judge:
         self._feed = self._monitors.feed
         self._checker = LiveChecker()
         self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
-        self.done = Exercised()
+        self.counters = RunCounters()
         self.dropped = 0
         self.changed = False  # the current node's role or vote changed: check its state after this input
         self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
@@ -79,44 +79,47 @@ class Judge:
 
     # ---- node events --------------------------------------------------------------------------------------------
 
-    def tell(self, event: Event | HistoryLine) -> None:
+    def emit(self, event: Event | HistoryLine) -> None:
         """Send an event to the listener only, bypassing the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
 
     @property
-    def watched(self) -> bool:
+    def has_listener(self) -> bool:
         return self._run_listener is not None
 
-    def event(self, event: Event | HistoryLine) -> None:
+    def check_event(self, event: Event | HistoryLine) -> None:
         """Send an event to the listener and the monitors."""
         if self._run_listener is not None:
             self._run_listener(event)
         violations = self._feed(event)
         if violations:
-            raise Violated(violations[0])
+            raise ViolationFound(violations[0])
 
     def report(self, host: Host, report: ReplicaEvent) -> None:
         """Count a replica's report, and forward it as a telemetry event."""
         kind = type(report)
         if kind not in _MONITORED_REPORTS:
-            self.done.snapshots += kind in _SNAPSHOTS
-            if self._run_listener is not None and (shown := event_of(host.node, self._world.now, report)) is not None:
+            self.counters.snapshots += kind in _SNAPSHOTS
+            if (
+                self._run_listener is not None
+                and (shown := to_telemetry_event(host.node, self._world.now, report)) is not None
+            ):
                 self._run_listener(shown)
             return
-        event = event_of(host.node, self._world.now, report)
+        event = to_telemetry_event(host.node, self._world.now, report)
         if kind is Truncated:
-            self.done.truncations += 1
+            self.counters.truncations += 1
         elif isinstance(report, RoleChanged) and report.role is Role.LEADER:
-            self.done.leader_changes += 1
+            self.counters.leader_changes += 1
         elif isinstance(report, MembershipChanged):
-            self.done.config_changes += report.committed
+            self.counters.config_changes += report.committed
         if event is not None:
-            self.event(event)
+            self.check_event(event)
         if kind in _REPORTS_WITH_STATE:
             self.changed = True
 
-    def look_around(self, hosts: Iterable[Host]) -> None:
+    def check_all_states(self, hosts: Iterable[Host]) -> None:
         """Check the state of all running nodes.
 
         Non-leaders whose state is unchanged are skipped, except the first node, whose sample advances the monitors'
@@ -125,10 +128,10 @@ class Judge:
         first = True
         for host in hosts:
             if not host.paused:
-                self.look_at(host, in_any_case=first)
+                self.check_state(host, in_any_case=first)
                 first = False
 
-    def look_at(self, host: Host, *, in_any_case: bool = True) -> None:
+    def check_state(self, host: Host, *, in_any_case: bool = True) -> None:
         """Send a node's state to the monitors. Call it between inputs, when the state agrees with the reports."""
         self.changed = False
         replica = host.replica
@@ -136,7 +139,7 @@ class Judge:
             return
         if self._run_listener is not None:
             now = host.protocol_now()
-            self.event(state_of(replica, host.figures(now), now, self._world.now))
+            self.check_event(build_node_state(replica, host.metrics(now), now, self._world.now))
             return
         # Fast path for a run without a listener: fill in only the fields that the monitors read.
         raft = replica.raft.state
@@ -162,7 +165,7 @@ class Judge:
             host.shown_runs = tuple([TermRun(first, term) for first, term in runs])
         host.seen = seen
         now = host.protocol_now()
-        self.event(
+        self.check_event(
             NodeState(
                 host.node,
                 world.now,
@@ -202,21 +205,21 @@ class Judge:
         kind = line.kind
         if kind == "ok":
             if line.f == "read":
-                self.done.reads += 1
+                self.counters.reads += 1
             else:
-                self.done.acked += 1
+                self.counters.acked += 1
         elif kind == "info":
-            self.done.unknown += 1
+            self.counters.unknown += 1
         if line.key.startswith(SLOT_PREFIX):
-            self.tell(line)
+            self.emit(line)
             return  # a slot has one writer, and is checked by the count of acknowledged writes
         if kind == "invoke" and line.key not in self._recent_hot_keys:
             self._add_hot_key(line.key)
-        self.tell(line)
+        self.emit(line)
         for check in self._history_checks:
             violation = check(line)
             if violation is not None:
-                raise Violated(violation)
+                raise ViolationFound(violation)
 
     def _add_hot_key(self, key: str) -> None:
         """Track a new hot key. Beyond the limit, check and drop the oldest keys once they have no open operations."""
@@ -229,15 +232,15 @@ class Judge:
             del self._recent_hot_keys[oldest]
             self._last_forgotten_generation = generation_of_key(oldest)
             if (violation := self._checker.forget(oldest)) is not None:
-                raise Violated(violation)
+                raise ViolationFound(violation)
 
     def finish(self) -> None:
         """Run the final linearizability check at the end of the history."""
         for violation in self._checker.finish():
-            raise Violated(violation)
+            raise ViolationFound(violation)
 
     @property
-    def unjudged(self) -> str:
+    def unchecked_reason(self) -> str:
         """The reason why part of the history could not be checked, or "" if all of it was."""
         return "" if self._checker.state != "unknown" else self._checker.evidence
 

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from cluster.commands import model
-from cluster.core.errors import NotNow, UsageError
+from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.types import Micros
 from cluster.telemetry.command_outcome import CommandResult
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US, RETRY_US, LeaderCommand, LeaderRequest
@@ -86,9 +86,9 @@ class LeaderRequests:
         if leader is not None:
             request.record_sent(leader)
             try:
-                self._world.order_leader(leader, request.command)
+                self._world.send_to_leader(leader, request.command)
             except UsageError as error:
-                request.record_refused(str(error), temporary=isinstance(error, NotNow))
+                request.record_refused(str(error), temporary=isinstance(error, TemporarilyUnavailable))
             else:
                 request.record_accepted()
         entry.is_attempt_due = False

@@ -15,11 +15,11 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.raft.messages import Append, RaftMessage
+from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.types import SECOND, Micros
 from cluster.faults.plan import LinkFault, decide
 from cluster.net.wire import PEER
-from cluster.sim.setup import Surroundings
+from cluster.sim.setup import SimEnvironment
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -48,11 +48,11 @@ class Link:
         "target",
     )
 
-    def __init__(self, world: World, source: Host, target: Host, around: Surroundings) -> None:
+    def __init__(self, world: World, source: Host, target: Host, around: SimEnvironment) -> None:
         self._world = world
         self.source = source
         self.target = target
-        self._rng = world.network_dice
+        self._rng = world.network_rng
         self._random = self._rng.random
         self._latency_us = around.latency_us
         self._spread_us = around.spread_us
@@ -68,7 +68,7 @@ class Link:
     def send(self, message: RaftMessage) -> None:
         """Send a Raft message. Messages keep their order if the seed models links as connections."""
         # A heartbeat is an empty append. Whatever a follower sends while handling one counts as its response.
-        is_heartbeat = self.source.beating or (type(message) is Append and not message.entries)
+        is_heartbeat = self.source.handling_heartbeat or (type(message) is AppendEntries and not message.entries)
         deliver = self._deliver_heartbeat if is_heartbeat else self._deliver
         world = self._world
         if self.fault is not None:
@@ -123,7 +123,7 @@ class Link:
     def _lose_before_sending(self, message: Any, why: str) -> None:
         """Drop a message at the sender. `why` is a value of `LostMessage.why`."""
         world = self._world
-        world.judge.dropped += 1
+        world.checker.dropped += 1
         world.order += 1
         if world.turn_recorder is not None:
             world.turn_recorder.message_sent(self, message, world.order)
@@ -153,12 +153,12 @@ class Link:
     def _deliver_heartbeat(self, message: RaftMessage) -> None:
         target = self.target
         world = self._world
-        target.beating = type(message) is Append
+        target.handling_heartbeat = type(message) is AppendEntries
         if not self.cut and target.post(FromPeer(self.source.node, message)):
             world.heartbeats += 1
         else:
             self._lose_on_arrival()
-        target.beating = False
+        target.handling_heartbeat = False
 
     def _deliver_gossip(self, message: GossipMessage) -> None:
         if not self.cut and self.target.post(FromGossip(self.source.node, message)):
@@ -173,6 +173,6 @@ class Link:
     def _lose_on_arrival(self, *, by_hand: bool = False) -> None:
         """Count and trace the loss of the message that arrives in the current step."""
         world = self._world
-        world.judge.dropped += 1
+        world.checker.dropped += 1
         if world.turn_recorder is not None:
-            world.turn_recorder.message_not_taken(self, by_hand=by_hand)
+            world.turn_recorder.message_lost_on_arrival(self, by_hand=by_hand)

@@ -8,23 +8,23 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from cluster.causes.recorded_log import SHOWN_MAX, entry_line
-from cluster.causes.sentences import entry_in_words
+from cluster.causes.recorded_log import SHOWN_MAX, format_entry_line
+from cluster.causes.sentences import describe_entry
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros
 from cluster.sim.host import Host
 
 
-def log(host: Host, raft: Raft, now: Micros) -> list[str]:
+def describe_log(host: Host, raft: Raft, now: Micros) -> list[str]:
     """List the newest log entries, each marked as committed, on disk or in memory."""
     first = max(raft.log.first_index, raft.last_index - SHOWN_MAX + 1)
     lines = []
     for index, entry in enumerate(raft.log.slice(first, raft.last_index), first):
-        lines.append(entry_line(index, entry.term, raft.commit, raft.durable_index, entry_in_words(entry)))
+        lines.append(format_entry_line(index, entry.term, raft.commit, raft.durable_index, describe_entry(entry)))
     return lines or [f"no entries after index {raft.last_index}"]
 
 
-def progress(host: Host, raft: Raft, now: Micros) -> list[str]:
+def describe_progress(host: Host, raft: Raft, now: Micros) -> list[str]:
     """List a leader's replication state for each follower (`nextIndex` and `matchIndex` in the Raft paper)."""
     lines = []
     for peer, known in raft.state.progress.items():
@@ -33,7 +33,7 @@ def progress(host: Host, raft: Raft, now: Micros) -> list[str]:
     return lines or [f"{host.node} is not the leader"]
 
 
-def store(host: Host, raft: Raft, now: Micros) -> list[str]:
+def describe_store(host: Host, raft: Raft, now: Micros) -> list[str]:
     """List the first keys and values of the node's store."""
     assert host.replica is not None, "a node with a log is running"
     kv = host.replica.store
@@ -43,10 +43,14 @@ def store(host: Host, raft: Raft, now: Micros) -> list[str]:
     return [*(f"{found.key} = {found.value}" for found in values), *more] or ["no keys"]
 
 
-PARTS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {"log": log, "progress": progress, "store": store}
+PARTS: Final[dict[str, Callable[[Host, Raft, Micros], list[str]]]] = {
+    "log": describe_log,
+    "progress": describe_progress,
+    "store": describe_store,
+}
 
 
-def inside(host: Host, part: str) -> list[str]:
+def describe_node_part(host: Host, part: str) -> list[str]:
     """Describe one part of a node's state. `part` is a key of `PARTS`."""
     if host.replica is None:
         return [f"{host.node} is down"]

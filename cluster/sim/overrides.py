@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.causes.lines import DelayMessage, Drop, LabCommand, read
+from cluster.causes.lines import DelayMessage, Drop, LabCommand, parse_command
 from cluster.commands import Command, model
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError
 from cluster.sim.clients import SingleOperationClient
 from cluster.sim.network import Link
-from cluster.sim.script_run import client_operation_of, unplayable
+from cluster.sim.script_run import to_client_operation, unsupported_reason
 
 if TYPE_CHECKING:
     from cluster.sim.world import World
@@ -36,7 +36,7 @@ class Override(msgspec.Struct, frozen=True):
     deed: StepAction
 
 
-def written(override: Override) -> str:
+def format_override(override: Override) -> str:
     """Format an override as a line of `Setup.overrides`."""
     return f"before {override.before} {_step_action_text(override.deed)}"
 
@@ -49,10 +49,10 @@ def _step_action_text(deed: StepAction) -> str:
     return f"drop m{deed.message}"
 
 
-def override_of(text: str) -> Override:
+def parse_override(text: str) -> Override:
     """Parse a line of `Setup.overrides`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
-    deed = read(found[2]) if found is not None else None
+    deed = parse_command(found[2]) if found is not None else None
     if found is None or not isinstance(deed, Drop | DelayMessage | LabCommand):
         raise UsageError(f"{text!r} is not a valid override; example: 'before 877 drop m906'")
     return Override(int(found[1]), deed)
@@ -63,14 +63,14 @@ def _execute_command(world: World, command: Command) -> None:
     if isinstance(command, model.Put | model.Get):
         # Derive the client number from the step, so that clients started at different steps do not collide.
         SingleOperationClient(
-            world, _FIRST_OPERATOR_NUMBER + world.steps, client_operation_of(command), lambda why: None
+            world, _FIRST_OPERATOR_NUMBER + world.steps, to_client_operation(command), lambda why: None
         ).begin()
         return
-    if why := unplayable(command, world.setup.members):
+    if why := unsupported_reason(command, world.setup.members):
         raise UsageError(why)
     if isinstance(command, model.Expect | model.Every):
         raise UsageError(f"{command.verb} works only in a script: use faultline sim --script")
-    world.obey(command)
+    world.execute_command(command)
 
 
 def apply_step_action(world: World, deed: StepAction) -> None:

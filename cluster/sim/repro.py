@@ -16,13 +16,13 @@ from cluster.check.violation import Violation
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.sim.flight_recorder import record_run
 from cluster.sim.judge import RunListener
-from cluster.sim.overrides import override_of
+from cluster.sim.overrides import parse_override
 from cluster.sim.run import Outcome, run
-from cluster.sim.schedule import schedule_of
+from cluster.sim.schedule import iter_schedule
 from cluster.sim.script_run import checked_script_lines
-from cluster.sim.setup import Setup, check_setup, surroundings_of
+from cluster.sim.setup import Setup, check_setup, sample_environment
 from cluster.text.documents import DocumentError, decode_json
-from cluster.text.plaintext import NotText, text_of
+from cluster.text.plaintext import TextDecodeError, decode_text
 
 # Version 2 added scripts, 3 debugger overrides and runs without a violation, and 4 the revisions and the recording.
 VERSION: Final = 4
@@ -64,7 +64,7 @@ class Repro(msgspec.Struct, frozen=True, kw_only=True):
     edited: bool = False
 
 
-def repro_of(outcome: Outcome) -> Repro:
+def build_repro(outcome: Outcome) -> Repro:
     """Build the repro of a finished run. This runs the simulation once more, to record it."""
     violation = outcome.violation or _NO_VIOLATION
     setup = outcome.setup if outcome.setup.schedule is None else msgspec.structs.replace(outcome.setup, faults=())
@@ -81,7 +81,7 @@ def repro_of(outcome: Outcome) -> Repro:
     )
 
 
-def written(repro: Repro) -> bytes:
+def encode_repro(repro: Repro) -> bytes:
     """Encode a repro as JSON that a person can read and edit. The recording is one Base64 string at the end."""
     document = msgspec.to_builtins(repro)
     del document["edited"]
@@ -90,11 +90,11 @@ def written(repro: Repro) -> bytes:
     return msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n"
 
 
-def read(data: bytes, name: str) -> Repro:
+def decode_repro(data: bytes, name: str) -> Repro:
     """Decode a repro of any version, in any common text encoding. Raise `UsageError` or `NewerFormat`."""
     try:
-        repro = _decode(text_of(data), name)
-    except NotText as error:
+        repro = _decode(decode_text(data), name)
+    except TextDecodeError as error:
         raise UsageError(f"{name}:{error.line}: not a faultline repro file: {error.reason}") from None
     except DocumentError as error:
         raise UsageError(f"{error.location(name)}: not a faultline repro file: {error.reason}") from error
@@ -131,11 +131,11 @@ def _validate(setup: Setup) -> None:
     """Parse every line of the setup. Raise `UsageError`."""
     check_setup(setup)
     if setup.schedule is not None:
-        list(schedule_of(setup, surroundings_of(setup)))
+        list(iter_schedule(setup, sample_environment(setup)))
     if setup.script:
         checked_script_lines("\n".join(setup.script), "script", setup.members)
     for line in setup.overrides:
-        override_of(line)
+        parse_override(line)
 
 
 def replay(repro: Repro, run_listener: RunListener | None = None) -> tuple[Outcome, bool]:

@@ -10,8 +10,8 @@ from copy import copy
 import msgspec
 
 from cluster.check.violation import Violation
-from cluster.sim.exercised import Exercised
-from cluster.sim.judge import RunListener, Violated
+from cluster.sim.exercised import RunCounters
+from cluster.sim.judge import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.script.results import LineResult
@@ -37,7 +37,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     heartbeats: int
     gossip: int
     virtual_us: int
-    exercised: Exercised
+    exercised: RunCounters
     trace_hash: str
     schedule: tuple[str, ...]
     violation: Violation | None = None
@@ -53,7 +53,7 @@ def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
     simulation = SteppedRun(setup, run_listener)
     while not simulation.over:
         simulation.advance(STEPS_MAX)
-    return outcome_of(simulation)
+    return build_outcome(simulation)
 
 
 def run_whole_script(setup: Setup) -> Outcome:
@@ -64,8 +64,8 @@ def run_whole_script(setup: Setup) -> Outcome:
     simulation = SteppedRun(setup)
     while not simulation.over:
         simulation.advance(STEPS_MAX)
-    outcome = outcome_of(simulation)
-    script = simulation.world.drill
+    outcome = build_outcome(simulation)
+    script = simulation.world.script_run
     if script is None or not script.has_raised_miss:
         return outcome
     outcome = msgspec.structs.replace(outcome, exercised=copy(outcome.exercised))
@@ -74,18 +74,18 @@ def run_whole_script(setup: Setup) -> Outcome:
         while not script.over:
             simulation.world.run(_STEPS_BETWEEN_CHECKS)
         script.stop()
-    except Violated as found:
+    except ViolationFound as found:
         later_violation = found.violation
     return msgspec.structs.replace(
         outcome, refused=script.refused, lines=tuple(script.results.snapshot()), later_violation=later_violation
     )
 
 
-def outcome_of(course: SteppedRun) -> Outcome:
+def build_outcome(course: SteppedRun) -> Outcome:
     """Summarize a finished run."""
     world = course.world
     violation = course.violation
-    counters = world.judge.done
+    counters = world.checker.counters
     counters.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
     return Outcome(
         setup=world.setup,
@@ -97,10 +97,10 @@ def outcome_of(course: SteppedRun) -> Outcome:
         virtual_us=world.now,
         exercised=counters,
         trace_hash=world.trace.digest(),
-        schedule=world.happened() if violation is not None else (),
+        schedule=world.applied_schedule() if violation is not None else (),
         violation=violation,
         at_step=world.steps if violation is not None else 0,
-        unjudged=world.judge.unjudged,
-        refused=world.drill.refused if world.drill is not None else (),
-        lines=tuple(world.drill.results.snapshot()) if world.drill is not None else (),
+        unjudged=world.checker.unchecked_reason,
+        refused=world.script_run.refused if world.script_run is not None else (),
+        lines=tuple(world.script_run.results.snapshot()) if world.script_run is not None else (),
     )

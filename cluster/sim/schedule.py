@@ -14,17 +14,17 @@ from types import MappingProxyType
 from cluster.commands import Command, parse, parse_script
 from cluster.commands.quantities import write_duration
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.dice import SeededDice
-from cluster.sim.setup import Setup, Surroundings
+from cluster.sim.dice import SeededRng
+from cluster.sim.setup import Setup, SimEnvironment
 
-Timed = tuple[Micros, Command]
+TimedCommand = tuple[Micros, Command]
 # A generated fault is one or more commands, each with its delay after the start of the previous one.
 FaultSequence = list[tuple[Micros, str]]
 # No faults begin before this time, so that the cluster can elect its first leader.
 _FIRST_US: Micros = 600 * MS
 
 
-def schedule_of(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
+def iter_schedule(setup: Setup, surroundings: SimEnvironment) -> Iterator[TimedCommand]:
     """Yield the faults in time order. A generated schedule is infinite."""
     if setup.schedule is not None:
         yield from parse_script("\n".join(setup.schedule), "schedule")
@@ -32,14 +32,14 @@ def schedule_of(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
         yield from _generate_faults(setup, surroundings)
 
 
-def written(timed: Timed) -> str:
+def format_timed_command(timed: TimedCommand) -> str:
     """Format a timed command as a script line."""
     at_us, command = timed
     return f"at {at_us // SECOND}.{at_us % SECOND:06d} {command.canonical()}"
 
 
-def _generate_faults(setup: Setup, surroundings: Surroundings) -> Iterator[Timed]:
-    rng = SeededDice(setup.seed, "faults")
+def _generate_faults(setup: Setup, surroundings: SimEnvironment) -> Iterator[TimedCommand]:
+    rng = SeededRng(setup.seed, "faults")
     now: Micros = _FIRST_US
     while True:
         now += rng.tailed_us(surroundings.gap_us)
@@ -54,7 +54,7 @@ def _generate_faults(setup: Setup, surroundings: Surroundings) -> Iterator[Timed
 class _FaultGenerator:
     """Generates random parts of fault commands: durations, nodes and links."""
 
-    def __init__(self, rng: SeededDice, nodes: int, typical_us: Micros) -> None:
+    def __init__(self, rng: SeededRng, nodes: int, typical_us: Micros) -> None:
         self.rng = rng
         self.nodes = nodes
         self.typical_us = typical_us

@@ -17,7 +17,7 @@ from cluster.telemetry.script import preconditions
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-SCRIPT_SEAT = "script"
+SCRIPT_CLIENT = "script"
 # Called before faults end, with their numbers and with whether the command heals everything.
 BeforeHealing = Callable[[Sequence[int], bool], None]
 
@@ -29,7 +29,7 @@ def execute_immediate(
     match command:
         case model.Heal():
             heal = command.resolved(roster)
-            leases = world.leases.meant(heal)
+            leases = world.leases.matching(heal)
             before_healing([lease.id for lease in leases], heal == model.Heal())
             preconditions.check_heal(command, heal, leases)
             return _end_leases(world, leases, "healed")
@@ -51,7 +51,7 @@ def execute_immediate(
     if isinstance(resolved, model.Fault):
         lease = world.start_fault(resolved, roster, seat)
         return CommandResult(CommandOutcome.DONE, f"#{lease.id} {display_command(lease.text)}", fault=lease.id)
-    world.obey(resolved)
+    world.execute_command(resolved)
     return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))
 
 

@@ -17,7 +17,7 @@ from cluster.commands import model
 from cluster.core.types import Micros
 from cluster.sim.script_run import Execution, ScriptRun
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import WRITES_STOPPED_US, ExpectationCheck
 from cluster.telemetry.script.schedule import AFTERMATH_US, RUN_MIN_US
 from cluster.telemetry.view import ClusterView
@@ -58,12 +58,12 @@ class Revision1ScriptRun(ScriptRun):
     def _execute(self, execution: Execution) -> None:
         command = execution.command
         if isinstance(command, model.Expect):
-            roster = roster_of(self._view)
+            roster = build_roster(self._view)
             self._open_expectation(_Revision1Check(command.resolved(roster), roster, self._world.now), execution)
         elif isinstance(command, model.Put | model.Get):
             self._start_operation(command, execution)
         else:
-            self._world.obey(command)
+            self._world.execute_command(command)
             self._record(execution, CommandResult(CommandOutcome.DONE, command.canonical()))
 
     def _record_script_write(self) -> None:

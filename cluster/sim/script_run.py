@@ -25,19 +25,19 @@ from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Get, Operation, Put, Reply
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.clients import SingleOperationClient
-from cluster.sim.judge import Violated
+from cluster.sim.judge import ViolationFound
 from cluster.sim.leader_requests import LeaderRequests
-from cluster.sim.schedule import written
-from cluster.sim.script_faults import SCRIPT_SEAT, execute_immediate
+from cluster.sim.schedule import format_timed_command
+from cluster.sim.script_faults import SCRIPT_CLIENT, execute_immediate
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.fold import fold
 from cluster.telemetry.histories import describe_reply
 from cluster.telemetry.script import preconditions
-from cluster.telemetry.script.expectation import CANCELLED, LIGHT, ExpectationCheck
+from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
 from cluster.telemetry.script.leader_request import LeaderCommand
-from cluster.telemetry.script.results import ScriptResults, repetition_seat
+from cluster.telemetry.script.results import ScriptResults, repetition_client_name
 from cluster.telemetry.script.schedule import default_run_length_us, executed_command
 from cluster.telemetry.view import EMPTY
 
@@ -78,14 +78,14 @@ def parse_simulated_script(text: str, name: str, nodes: Sequence[NodeId]) -> lis
     lines = parse_script_lines(text, name, nodes)
     in_file_order = sorted(lines, key=lambda line: line.number)
     reject_bad_lines(
-        [f"{name}:{line.number}:1: {why}" for line in in_file_order if (why := unplayable(line.command, nodes))]
+        [f"{name}:{line.number}:1: {why}" for line in in_file_order if (why := unsupported_reason(line.command, nodes))]
     )
     return lines
 
 
 def encode_script(lines: Sequence[ScriptLine]) -> tuple[str, ...]:
     """Return the lines in the form that `Setup.script` stores."""
-    return tuple(written((line.at_us, line.command)) for line in lines)
+    return tuple(format_timed_command((line.at_us, line.command)) for line in lines)
 
 
 def checked_script_lines(text: str, name: str, nodes: Sequence[NodeId]) -> tuple[str, ...]:
@@ -93,10 +93,10 @@ def checked_script_lines(text: str, name: str, nodes: Sequence[NodeId]) -> tuple
     return encode_script(parse_simulated_script(text, name, nodes))
 
 
-def unplayable(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
+def unsupported_reason(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     """Return the reason why a command cannot be simulated, or "" if it can."""
     if isinstance(command, model.Every):
-        return unplayable(command.command, nodes)
+        return unsupported_reason(command.command, nodes)
     if not isinstance(command, _SUPPORTED):
         why = _UNSUPPORTED_REASONS.get(type(command), "it needs a live lab")
         return f"{display_command(command.verb)} cannot be simulated: {why}"
@@ -110,7 +110,7 @@ def unplayable(command: BaseCommand, nodes: Sequence[NodeId]) -> str:
     return ""
 
 
-def client_operation_of(command: model.Put | model.Get) -> Operation:
+def to_client_operation(command: model.Put | model.Get) -> Operation:
     """Convert a `put` or `get` command to a client operation."""
     return Put(command.key, command.value) if isinstance(command, model.Put) else Get(command.key, command.mode)
 
@@ -207,7 +207,7 @@ class ScriptRun:
             return
         self.results.add(execution.index, result)
         if result.outcome in (CommandOutcome.REJECTED, CommandOutcome.FAILED):
-            self._refused.setdefault(written((execution.at_us, execution.command)), result.detail)
+            self._refused.setdefault(format_timed_command((execution.at_us, execution.command)), result.detail)
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
@@ -246,16 +246,16 @@ class ScriptRun:
         """
         line = self._lines[execution.index]
         if not isinstance(line.command, model.Every):
-            return SCRIPT_SEAT
+            return SCRIPT_CLIENT
         if execution.at_us == line.at_us:
             self._repetition_faults[execution.index] = self._world.start_repetition(
-                line.command, roster, SCRIPT_SEAT
+                line.command, roster, SCRIPT_CLIENT
             ).id
         fault = self._repetition_faults.get(execution.index)
-        return repetition_seat(fault) if fault is not None and fault in self._world.leases else None
+        return repetition_client_name(fault) if fault is not None and fault in self._world.leases else None
 
     def _expire_repetitions(self) -> None:
-        for lease in self._world.leases.due(self._world.now):
+        for lease in self._world.leases.expired(self._world.now):
             if isinstance(lease.command, model.Every):
                 self._world.end_lease(lease.id, "expired")
 
@@ -269,7 +269,7 @@ class ScriptRun:
         )
 
     def _start_operation(self, command: model.Put | model.Get, execution: Execution) -> None:
-        operation = client_operation_of(command)
+        operation = to_client_operation(command)
         awaited = 0 if self._is_repeated(execution) else 1
         self._open_operations += awaited
 
@@ -288,7 +288,7 @@ class ScriptRun:
 
     # ---- expectations -------------------------------------------------------------------------------------------
 
-    def hear(self, event: Event | HistoryLine) -> None:
+    def on_event(self, event: Event | HistoryLine) -> None:
         if isinstance(event, LabClosed):
             return  # reported at the first violation; the script may run on after it
         if not isinstance(event, HistoryLine):
@@ -333,7 +333,7 @@ class ScriptRun:
         if result.outcome is not CommandOutcome.MISSED:
             return
         violation = Violation(
-            LIGHT, self._world.now, f"{check.expect.canonical()}: {result.detail}", detail=check.violation_detail
+            CHECK_NAME, self._world.now, f"{check.expect.canonical()}: {result.detail}", detail=check.violation_detail
         )
         if at_once:
             self._raise_missed(violation)
@@ -343,7 +343,7 @@ class ScriptRun:
     def _raise_missed(self, violation: Violation) -> None:
         if not self.has_raised_miss:
             self.has_raised_miss = True
-            raise Violated(violation)
+            raise ViolationFound(violation)
 
 
 def _unroll(lines: Sequence[ScriptLine]) -> Iterator[Execution]:

@@ -13,12 +13,12 @@ from types import MappingProxyType
 
 import msgspec
 
-from cluster.commands.toggles import check_mistakes, with_mistakes
+from cluster.commands.toggles import check_bug_names, with_bugs
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 
 # The fault kinds that a run can generate, with their descriptions.
 # A new kind needs an entry here, a generator in `schedule.FAULT_SEQUENCES`, and an implementation in `world.World`.
@@ -90,7 +90,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
         return self.members[: min(self.nodes, 5)]
 
 
-class Surroundings(msgspec.Struct, frozen=True, kw_only=True):
+class SimEnvironment(msgspec.Struct, frozen=True, kw_only=True):
     """The network, disk, workload and fault parameters that are derived from a seed."""
 
     latency_us: Micros  # one way
@@ -136,10 +136,10 @@ def check_setup(setup: Setup) -> None:
             raise UsageError(
                 f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}"
             )
-    check_mistakes(setup.mistakes)
+    check_bug_names(setup.mistakes)
 
 
-def policy_of(setup: Setup, around: Surroundings) -> Policy:
+def build_policy(setup: Setup, around: SimEnvironment) -> Policy:
     """Build the node policy, with the Raft paper's timing and the injected bugs.
 
     Gossip runs at a tenth of a live lab's rate, unless the script has an expectation about suspected nodes.
@@ -149,7 +149,7 @@ def policy_of(setup: Setup, around: Surroundings) -> Policy:
         least, most = setup.election_us
         raft = msgspec.structs.replace(raft, heartbeat_us=least // 3, election_min_us=least, election_max_us=most)
     if any(" suspected " in line for line in setup.script):
-        return with_mistakes(Policy(raft=raft), setup.mistakes)
+        return with_bugs(Policy(raft=raft), setup.mistakes)
     policy = Policy(
         raft=raft,
         gossip=GossipPolicy(interval_us=_GOSSIP_US),
@@ -160,14 +160,14 @@ def policy_of(setup: Setup, around: Surroundings) -> Policy:
             timeout_us=_GOSSIP_US * 10,
         ),
     )
-    return with_mistakes(policy, setup.mistakes)
+    return with_bugs(policy, setup.mistakes)
 
 
-def surroundings_of(setup: Setup) -> Surroundings:
+def sample_environment(setup: Setup) -> SimEnvironment:
     """Derive the environment from the seed, then apply the values that the setup sets explicitly."""
-    rng = SeededDice(setup.seed, "surroundings")
+    rng = SeededRng(setup.seed, "surroundings")
     latency_us = rng.choice((60, 200, 200, 1_000, 5_000))
-    sampled = Surroundings(
+    sampled = SimEnvironment(
         latency_us=latency_us,
         spread_us=latency_us * rng.choice((1, 2, 8)),
         tail=rng.choice((0.0, 0.0, 0.01, 0.05)),
@@ -199,7 +199,7 @@ def _are_clocks_unfaulted(setup: Setup) -> bool:
 
 def _sample_fault_kinds(setup: Setup) -> tuple[str, ...]:
     """Pick a random subset of the allowed fault kinds. It is empty only if no kind is allowed."""
-    rng = SeededDice(setup.seed, "mix")
+    rng = SeededRng(setup.seed, "mix")
     share = rng.choice((0.3, 0.6, 1.0))
     # Sample for every kind, allowed or not, so that excluding one kind does not change the choice of the others.
     rolls = {fault: rng.random() for fault in FAULTS}

@@ -11,7 +11,7 @@ from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 
 
-class Recovered(msgspec.Struct, frozen=True):
+class RecoveredState(msgspec.Struct, frozen=True):
     """The state that a node reads from disk at startup.
 
     Attributes:
@@ -26,11 +26,11 @@ class Recovered(msgspec.Struct, frozen=True):
     committed: tuple[int, int]
 
 
-class Forget(msgspec.Struct, frozen=True):
+class RemoveSegments(msgspec.Struct, frozen=True):
     """The stage that deletes the segments which end before index `keep_from`, because a snapshot covers them."""
 
     keep_from: int
 
 
 # One stage of a group commit. Each takes time, and a crash can occur between any two.
-Stage = list[Persist] | Snapshot | Forget
+Stage = list[Persist] | Snapshot | RemoveSegments

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
-from cluster.sim.judge import RunListener, Violated
-from cluster.sim.overrides import apply_step_action, override_of, written
+from cluster.sim.judge import RunListener, ViolationFound
+from cluster.sim.overrides import apply_step_action, format_override, parse_override
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
@@ -45,7 +45,7 @@ class SteppedRun:
         self.over = False
         self._phases = self._run_phases()
         self._steps_to_next_phase = 0  # steps before the next decision
-        self._overrides = deque(sorted(map(override_of, setup.overrides), key=lambda override: override.before))
+        self._overrides = deque(sorted(map(parse_override, setup.overrides), key=lambda override: override.before))
         self._advance(0)
 
     def advance(self, steps: int) -> None:
@@ -71,20 +71,22 @@ class SteppedRun:
                     if not self._steps_to_next_phase:
                         self._end_run()
                         if self._overrides:
-                            raise UsageError(f"{written(self._overrides[0])}: the run ended at step {world.steps}")
+                            raise UsageError(
+                                f"{format_override(self._overrides[0])}: the run ended at step {world.steps}"
+                            )
                         return
                 chunk = min(steps, self._steps_to_next_phase, self._apply_overrides())
                 self._run_steps(chunk)
                 self._steps_to_next_phase -= chunk
                 steps -= chunk
-        except Violated as found:
+        except ViolationFound as found:
             self.violation = found.violation
             broken = LightChanged(
                 world.now, found.violation.light, "violated", found.violation.evidence, 1, found.violation.detail
             )
-            world.judge.tell(broken)
+            world.checker.emit(broken)
             if world.turn_recorder is not None:
-                world.turn_recorder.add_happening(broken)
+                world.turn_recorder.add_event(broken)
             self._end_run()
         finally:
             if world.turn_recorder is not None:
@@ -102,7 +104,7 @@ class SteppedRun:
 
     def _end_run(self) -> None:
         self.over = True
-        self.world.judge.tell(LabClosed(self.world.now, True, "the run finished"))
+        self.world.checker.emit(LabClosed(self.world.now, True, "the run finished"))
 
     def _run_steps(self, steps: int) -> None:
         world = self.world
@@ -120,7 +122,7 @@ class SteppedRun:
         world = self.world
         world.begin()
         yield world.setup.steps
-        while world.drill is not None and not world.drill.over:
+        while world.script_run is not None and not world.script_run.over:
             yield _STEPS_BETWEEN_CHECKS
         if world.turn_recorder is not None:
             world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
@@ -130,9 +132,9 @@ class SteppedRun:
                 break
             yield _STEPS_BETWEEN_CHECKS
         if not auditor.finished:
-            evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.waits_for}"
-            raise Violated(Violation("a healed cluster serves", world.now, evidence))
-        world.judge.finish()
+            evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
+            raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))
+        world.checker.finish()
 
 
 def _start_recovery(world: World) -> Auditor:

@@ -14,7 +14,7 @@ import msgspec
 _RECORDS_MAX = 512
 
 
-class Trace:
+class TraceHasher:
     """Hashes a sequence of records that msgpack can encode."""
 
     __slots__ = ("_encode", "_hash", "_records")

@@ -17,9 +17,18 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.changes import Fields, fields_of
+from cluster.telemetry.changes import FieldTracker, read_fields
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
-from cluster.telemetry.turns import START, Happening, LostMessage, Record, SentMessage, Turn, input_of, kind_of
+from cluster.telemetry.turns import (
+    START,
+    ExternalEvent,
+    LostMessage,
+    Record,
+    SentMessage,
+    Turn,
+    input_kind,
+    message_kind,
+)
 
 if TYPE_CHECKING:
     from cluster.sim.host import Host
@@ -32,7 +41,7 @@ class _RecordedNode:
     __slots__ = ("epoch", "fields", "queued")
 
     def __init__(self) -> None:
-        self.fields = Fields()
+        self.fields = FieldTracker()
         self.epoch = 0
         self.queued: deque[int] = deque()
 
@@ -60,7 +69,7 @@ class TurnRecorder:
         self._ahead_us: Micros = 0  # the node's clock minus simulation time
         self._effects: Sequence[Effect] = ()
         self._sent: list[SentMessage] = []
-        self._records_after_turn: list[LostMessage | Happening] = []  # emitted by the next `flush`
+        self._records_after_turn: list[LostMessage | ExternalEvent] = []  # emitted by the next `flush`
 
     def begin_step(self, step: int, number: int, now: Micros) -> None:
         """Start a step for the scheduled event `number`. 0 means an override or the start of recovery."""
@@ -86,7 +95,7 @@ class TurnRecorder:
                 [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
             )
             writes = tuple([effect.token for effect in effects if type(effect) is Persist])
-            changed = self._nodes[host.node].fields.changes(fields_of(replica), self._ahead_us)
+            changed = self._nodes[host.node].fields.changes(read_fields(replica), self._ahead_us)
             self._on_record(
                 Turn(
                     self._step,
@@ -118,7 +127,7 @@ class TurnRecorder:
         self._ahead_us = host.protocol_now() - self._now
         self._trigger = self._opened_message or self._number
         self._opened_message = 0
-        self._input_kind = self._in_flight.pop(self._trigger, "") or input_of(input)
+        self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
         if known.epoch != host.epoch:
             known.epoch = host.epoch
             self._input_kind = START
@@ -144,22 +153,22 @@ class TurnRecorder:
                 self.message_lost(number, "receiver", "down", 0)
         queued.clear()
 
-    def add_happening(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> None:
+    def add_event(self, event: FaultBegan | FaultEnded | LightChanged | ProcessChanged) -> None:
         previous_state = ""
         if isinstance(event, ProcessChanged):
             previous_state = self._process_states.get(event.node, "")
             self._process_states[event.node] = event.state
-        self._records_after_turn.append(Happening(self._step, event, previous_state))
+        self._records_after_turn.append(ExternalEvent(self._step, event, previous_state))
 
     # ---- links --------------------------------------------------------------------------------------------------
 
     def message_sent(self, link: Link, message: RaftMessage | GossipMessage, number: int) -> None:
-        kind = self._in_flight[number] = kind_of(
-            message, beat=link.source.beating or not getattr(message, "entries", True)
+        kind = self._in_flight[number] = message_kind(
+            message, beat=link.source.handling_heartbeat or not getattr(message, "entries", True)
         )
         self._sent.append(SentMessage(number, self._step, self._now, link.source.node, link.target.node, kind, message))
 
-    def message_not_taken(self, link: Link, *, by_hand: bool) -> None:
+    def message_lost_on_arrival(self, link: Link, *, by_hand: bool) -> None:
         """Record the loss of the arriving message. `by_hand` means that the user dropped it."""
         if by_hand:
             why = "dropped"

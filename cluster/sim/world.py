@@ -15,23 +15,23 @@ from zlib import crc32
 from cluster.check.violation import Violation
 from cluster.commands import Command, display_command, model
 from cluster.commands.roster import Roster
-from cluster.core.errors import CorruptLog, LawBroken, UsageError
+from cluster.core.errors import CorruptLog, InvariantViolation, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
-from cluster.faults.leases import Lease, Leases
-from cluster.faults.plan import NodeFault, sides_of
+from cluster.faults.leases import Lease, LeaseTable
+from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.clients import Client, SteadyWriter
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from cluster.sim.eras import HotKeyChooser
 from cluster.sim.host import Host
 from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
-from cluster.sim.judge import Judge, RunListener, Violated
+from cluster.sim.judge import RunChecker, RunListener, ViolationFound
 from cluster.sim.network import Link
-from cluster.sim.schedule import Timed, schedule_of, written
-from cluster.sim.script_faults import SCRIPT_SEAT
+from cluster.sim.schedule import TimedCommand, format_timed_command, iter_schedule
+from cluster.sim.script_faults import SCRIPT_CLIENT
 from cluster.sim.script_revision_1 import Revision1ScriptRun
 from cluster.sim.script_run import ScriptRun
-from cluster.sim.setup import Setup, policy_of, surroundings_of
-from cluster.sim.trace import Trace
+from cluster.sim.setup import Setup, build_policy, sample_environment
+from cluster.sim.trace import TraceHasher
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (
@@ -47,7 +47,7 @@ from cluster.telemetry.script.leader_request import LeaderCommand, encode_order
 from cluster.telemetry.script.preconditions import check_wipe, select_resume_targets
 
 STATE_INTERVAL_US: Micros = 100 * MS
-SEAT = "seed"
+SCHEDULE_CLIENT = "seed"
 
 
 class World:
@@ -64,31 +64,31 @@ class World:
     ) -> None:
         self.setup = setup
         self.turn_recorder = turn_recorder
-        around = surroundings_of(setup)
-        self.policy = policy_of(setup, around)
+        around = sample_environment(setup)
+        self.policy = build_policy(setup, around)
         self.now: Micros = 0
         self.order = 0
         self.heap: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
         self.steps = self.messages = self.client_messages = self.heartbeats = self.gossip = 0
-        self.network_dice = SeededDice(setup.seed, "network")
-        self.trace = Trace()
-        self.drill = _build_script_run(self, setup)
-        if self.drill is not None and self.drill.needs_events:
-            run_listener = _combine_listeners(self.drill.hear, run_listener)
-        self.judge = Judge(self, run_listener)
+        self.network_rng = SeededRng(setup.seed, "network")
+        self.trace = TraceHasher()
+        self.script_run = _build_script_run(self, setup)
+        if self.script_run is not None and self.script_run.needs_events:
+            run_listener = _combine_listeners(self.script_run.on_event, run_listener)
+        self.checker = RunChecker(self, run_listener)
         self.keys = HotKeyChooser()
-        self.played = bytearray()  # for each scheduled fault so far: 1 if it was applied, 0 if it was rejected
+        self.faults_applied = bytearray()  # for each scheduled fault so far: 1 if it was applied, 0 if it was rejected
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
-        self.leases = Leases()
-        self._schedule = schedule_of(setup, around)
+        self.leases = LeaseTable()
+        self._schedule = iter_schedule(setup, around)
         self.hosts: dict[NodeId, Host] = {node: Host(self, node, around) for node in setup.members}
         self._links = [self._link(a, b, around) for a in self.hosts.values() for b in self.hosts.values() if a is not b]
         self.clients = [
             Client(self, number, around.think_us, lease_reads=around.lease_reads)
             for number in range(1, around.clients + 1)
         ]
-        if self.drill is not None and self.drill.expects_writes:
+        if self.script_run is not None and self.script_run.expects_writes:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
 
@@ -118,10 +118,10 @@ class World:
                 self.now, _, act, argument = pop(heap)
                 done += 1
                 act(argument)
-        except LawBroken as error:
-            raise Violated(Violation(error.law, self.now, error.evidence)) from error
+        except InvariantViolation as error:
+            raise ViolationFound(Violation(error.law, self.now, error.evidence)) from error
         except CorruptLog as error:
-            raise Violated(Violation("what a disk holds can be read back", self.now, str(error))) from error
+            raise ViolationFound(Violation("what a disk holds can be read back", self.now, str(error))) from error
         finally:
             self.steps = done
 
@@ -140,7 +140,7 @@ class World:
         raft = self.policy.raft
         detect = self.policy.detect
         setup = self.setup
-        self.judge.event(
+        self.checker.check_event(
             LabOpened(
                 self.now,
                 f"seed {setup.seed}",
@@ -167,11 +167,11 @@ class World:
         self.later(HOUSEKEEPING_INTERVAL_US, self.housekeeper.begin, None)
         self.later(STATE_INTERVAL_US, self._sample_states, None)
         self._schedule_next_fault()
-        if self.drill is not None:
-            self.drill.begin()
+        if self.script_run is not None:
+            self.script_run.begin()
 
     def _sample_states(self, _: None) -> None:
-        self.judge.look_around(self.hosts.values())
+        self.checker.check_all_states(self.hosts.values())
         self.later(STATE_INTERVAL_US, self._sample_states, None)
 
     # ---- faults -------------------------------------------------------------------------------------------------
@@ -181,31 +181,33 @@ class World:
         if timed is not None:
             self.later(max(0, timed[0] - self.now), self._apply_scheduled_fault, timed)
 
-    def _apply_scheduled_fault(self, timed: Timed) -> None:
+    def _apply_scheduled_fault(self, timed: TimedCommand) -> None:
         """Apply one scheduled fault. Skip it if it is rejected, for example because there is no leader."""
         try:
             self._execute(timed[1])
         except UsageError:
-            self.played.append(0)
+            self.faults_applied.append(0)
         else:
-            self.played.append(1)
+            self.faults_applied.append(1)
         self._schedule_next_fault()
 
-    def happened(self) -> tuple[str, ...]:
+    def applied_schedule(self) -> tuple[str, ...]:
         """Return the scheduled faults applied so far. They are regenerated from the setup, to save memory."""
-        again = schedule_of(self.setup, surroundings_of(self.setup))
-        return tuple([written(timed) for timed, played in zip(again, self.played, strict=False) if played])
+        again = iter_schedule(self.setup, sample_environment(self.setup))
+        return tuple(
+            [format_timed_command(timed) for timed, played in zip(again, self.faults_applied, strict=False) if played]
+        )
 
-    def obey(self, command: Command) -> None:
+    def execute_command(self, command: Command) -> None:
         """Execute a user's command. Raise `UsageError` if it does not apply in the current state."""
         roster = self.roster()
         match command.resolved(roster):
             case model.Heal() as heal:
-                leases = self.leases.meant(heal)
+                leases = self.leases.matching(heal)
                 if not leases and heal.targets:
                     raise UsageError(f"no fault affects {', '.join(heal.targets)}")
             case model.Undo():
-                newest = self.leases.newest_of(SCRIPT_SEAT)
+                newest = self.leases.newest_of(SCRIPT_CLIENT)
                 if newest is None:
                     raise UsageError("nothing to undo: the script has no active faults")
                 leases = (newest,)
@@ -219,7 +221,7 @@ class World:
                 running = roster.running
                 if not running:
                     raise UsageError("no node is running to receive the rumor")
-                self.hosts[running[roster.draw % len(running)]].order("rumour", text or "a rumour")
+                self.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
                 return
             case model.Wipe() as wipe:
                 self._wipe(wipe)
@@ -228,7 +230,7 @@ class World:
                 self._set_workload(rate)
                 return
             case _:
-                self._execute(command, SCRIPT_SEAT)
+                self._execute(command, SCRIPT_CLIENT)
                 return
         for lease in leases:
             self.end_lease(lease.id, "healed")
@@ -239,10 +241,12 @@ class World:
         for node in wipe.targets:
             self.hosts[node].disk.wipe()
         number = self.leases.next_id()
-        self.judge.event(
-            self.recorded(FaultBegan(self.now, number, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_SEAT))
+        self.checker.check_event(
+            self.record_event(
+                FaultBegan(self.now, number, "wipe", wipe.canonical(), "", wipe.targets, 0, SCRIPT_CLIENT)
+            )
         )
-        self.judge.tell(self.recorded(FaultEnded(self.now, number, "done", "the data on disk is lost")))
+        self.checker.emit(self.record_event(FaultEnded(self.now, number, "done", "the data on disk is lost")))
 
     def _set_workload(self, rate: int | None) -> None:
         """Set the total rate in operations per second. 0 stops the clients; None resumes them at their last rate."""
@@ -266,19 +270,19 @@ class World:
     def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
         ended, narrowed = self.leases.release(kind, nodes)
         for lease in ended:
-            self.judge.tell(self.recorded(FaultEnded(self.now, lease.id, why, lease.residue)))
+            self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, why, lease.residue)))
         for lease in narrowed:
-            self.judge.event(self.recorded(_fault_began_event(lease, self.now)))
+            self.checker.check_event(self.record_event(_fault_began_event(lease, self.now)))
         for lease in (*ended, *narrowed):
             self._apply_leases(lease)
 
-    def _execute(self, command: Command, seat: str = SEAT) -> None:
+    def _execute(self, command: Command, seat: str = SCHEDULE_CLIENT) -> None:
         roster = self.roster()
         resolved = command.resolved(roster)
         if isinstance(resolved, model.Fault):
             self.start_fault(resolved, roster, seat)
         elif isinstance(resolved, LeaderCommand):
-            self.order_leader(roster.leader, resolved)
+            self.send_to_leader(roster.leader, resolved)
         else:
             self.trace.add((self.now, resolved.verb))
             raise UsageError(f"{display_command(command.verb)} is not a fault")
@@ -288,7 +292,7 @@ class World:
         self.trace.add((self.now, fault.verb))
         lease = self.leases.grant(fault, roster, "", seat, self.now)
         self._count_fault(fault)
-        self.judge.event(self.recorded(_fault_began_event(lease)))
+        self.checker.check_event(self.record_event(_fault_began_event(lease)))
         if isinstance(fault, model.Crash):
             self._release_pauses(fault.targets)
         self.later(lease.until_us - self.now, self._expire_lease, lease.id)
@@ -298,17 +302,17 @@ class World:
     def _release_pauses(self, crashed: tuple[NodeId, ...]) -> None:
         ended, narrowed = self.leases.release(model.Pause, crashed)
         for lease in ended:
-            self.judge.tell(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, ""))
+            self.checker.emit(FaultEnded(self.now, lease.id, ENDED_BY_CRASH, ""))
         for lease in narrowed:
-            self.judge.tell(_fault_began_event(lease, self.now))
+            self.checker.emit(_fault_began_event(lease, self.now))
 
     def start_repetition(self, every: model.Every, roster: Roster, seat: str) -> Lease:
         """Grant the lease of an `every`. The script runs its command and ends it when it is due."""
         lease = self.leases.grant(every, roster, "", seat, self.now)
-        self.judge.tell(self.recorded(_fault_began_event(lease)))
+        self.checker.emit(self.record_event(_fault_began_event(lease)))
         return lease
 
-    def order_leader(self, leader: NodeId | None, command: LeaderCommand) -> None:
+    def send_to_leader(self, leader: NodeId | None, command: LeaderCommand) -> None:
         """Send a resolved command to the leader. Raises `UsageError` if there is none, or if it rejects the command."""
         self.trace.add((self.now, command.verb))
         if leader is None:
@@ -321,11 +325,11 @@ class World:
         if not self.hosts.keys() >= set(new):
             raise UsageError(f"a simulation cannot create nodes: raise --nodes to include {', '.join(new)}")
         verb, argument = encode_order(command)
-        self.hosts[leader].order(verb, argument)
-        self.judge.done.transfers += isinstance(command, model.Transfer)
+        self.hosts[leader].send_command(verb, argument)
+        self.checker.counters.transfers += isinstance(command, model.Transfer)
 
     def _count_fault(self, command: model.Fault) -> None:
-        done = self.judge.done
+        done = self.checker.counters
         match command:
             case model.Crash(targets=targets):
                 done.crashes += sum(self.hosts[node].replica is not None for node in targets)
@@ -347,7 +351,7 @@ class World:
 
     def end_lease(self, number: int, why: str) -> None:
         lease = self.leases.end(number)
-        self.judge.tell(self.recorded(FaultEnded(self.now, number, why, lease.residue)))
+        self.checker.emit(self.record_event(FaultEnded(self.now, number, why, lease.residue)))
         self._apply_leases(lease)
 
     def _apply_leases(self, changed: Lease) -> None:
@@ -382,13 +386,13 @@ class World:
         own = {fault.node: fault for fault in plan.nodes}
         for host in self.hosts.values():
             host.set_fault(own.get(host.node, NodeFault(host.node)))
-        if self.judge.watched:
-            self.judge.tell(PlanChanged(self.now, plan, sides_of(plan, self.hosts)))
+        if self.checker.has_listener:
+            self.checker.emit(PlanChanged(self.now, plan, partition_sides(plan, self.hosts)))
 
-    def recorded(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
+    def record_event(self, event: FaultBegan | FaultEnded | ProcessChanged) -> Event:
         """Add an event to the debugger's trace, if one is being recorded, and return the event."""
         if self.turn_recorder is not None:
-            self.turn_recorder.add_happening(event)
+            self.turn_recorder.add_event(event)
         return event
 
     def roster(self) -> Roster:
@@ -418,8 +422,8 @@ class World:
     def heal(self) -> None:
         """End all active faults, and stop the fault schedule and the script."""
         self._schedule = iter(())
-        if self.drill is not None:
-            self.drill.stop()
+        if self.script_run is not None:
+            self.script_run.stop()
         for lease in self.leases.active():
             self.end_lease(lease.id, "healed")
 

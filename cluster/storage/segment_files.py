@@ -43,11 +43,11 @@ class Segment(msgspec.Struct, frozen=True):
     cut_bytes: int
 
 
-def path_of(directory: Path, number: int) -> Path:
+def segment_path(directory: Path, number: int) -> Path:
     return directory / _NAME.format(number)
 
 
-def segments_in(directory: Path) -> list[Path]:
+def list_segments(directory: Path) -> list[Path]:
     """Return the paths of a log's segments, oldest first."""
     return sorted(directory.glob(_PATTERN))
 
@@ -57,8 +57,8 @@ def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
 
     Raises `CorruptLog`, `NewerFormat` or `OSError`.
     """
-    snapshot = snapshot_files.newest(directory)
-    paths = segments_in(directory)
+    snapshot = snapshot_files.read_newest(directory)
+    paths = list_segments(directory)
     if snapshot is not None and not paths:
         raise missing_log_error(directory, snapshot)
     replay = wal.Replay()
@@ -67,7 +67,9 @@ def read(directory: Path) -> tuple[wal.Replay, list[Segment], Snapshot | None]:
 
 def missing_log_error(directory: Path, snapshot: Snapshot) -> CorruptLog:
     """Build the error for a snapshot without segments. A log always has a segment before its first snapshot."""
-    return CorruptLog(str(snapshot_files.path_of(directory, snapshot.index)), 0, "this snapshot has no log segments")
+    return CorruptLog(
+        str(snapshot_files.snapshot_path(directory, snapshot.index)), 0, "this snapshot has no log segments"
+    )
 
 
 def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
@@ -78,7 +80,7 @@ def read_segment(replay: wal.Replay, path: Path, *, last: bool) -> Segment:
         raise CorruptLog(
             str(path), 0, f"the header has segment number {header.number}, which does not match the file name"
         )
-    written = replay.segment(data, str(path), last=last)
+    written = replay.apply_segment(data, str(path), last=last)
     expected_length = header.length or _length_of(header.number)
     if len(data) < expected_length or (header.length and len(data) > expected_length):
         raise CorruptLog(
@@ -99,7 +101,7 @@ def create(
     """Durably create a segment with room for `room_bytes`. Return its path and final header. Raises `OSError`."""
     units = -(-(room_bytes + wal.SEGMENT_HEADER_BYTES) // wal.LENGTH_UNIT)
     header = msgspec.structs.replace(header, length=max(_length_of(header.number), units * wal.LENGTH_UNIT))
-    path = path_of(directory, header.number)
+    path = segment_path(directory, header.number)
     temporary_path = path.with_suffix(".new")
     head = header.encode()
     fd = os.open(temporary_path, os.O_RDWR | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)

@@ -32,14 +32,14 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode: msgspec.msgpack.Decoder[Snapshot] = msgspec.msgpack.Decoder(Snapshot)
 
 
-def path_of(directory: Path, index: int) -> Path:
+def snapshot_path(directory: Path, index: int) -> Path:
     """Return the path of the snapshot whose last entry is `index`."""
     return directory / _NAME.format(index)
 
 
 def save(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
     """Write a snapshot atomically and durably. Raises `OSError`."""
-    path = path_of(directory, snapshot.index)
+    path = snapshot_path(directory, snapshot.index)
     temporary_path = path.with_suffix(".new")
     body = _encode(snapshot)
     with open(temporary_path, "wb") as file:
@@ -51,14 +51,14 @@ def save(directory: Path, directory_fd: int, snapshot: Snapshot) -> None:
     os.fsync(directory_fd)
 
 
-def snapshots_in(directory: Path) -> list[Path]:
+def list_snapshots(directory: Path) -> list[Path]:
     """Return the paths of the completed snapshots, oldest first."""
     return sorted(directory.glob(_PATTERN))
 
 
-def newest(directory: Path) -> Snapshot | None:
+def read_newest(directory: Path) -> Snapshot | None:
     """Read the newest snapshot, or return None if there is none. Raises `CorruptLog`, `NewerFormat` or `OSError`."""
-    paths = snapshots_in(directory)
+    paths = list_snapshots(directory)
     return decode(read_file(paths[-1], NODE_FILE_BYTES_MAX), str(paths[-1])) if paths else None
 
 
@@ -80,9 +80,9 @@ def decode(data: bytes, path: str) -> Snapshot:
         raise CorruptLog(path, _HEADER.size, f"malformed snapshot: {error}") from error
 
 
-def forget_older(directory: Path, index: int) -> None:
+def delete_older(directory: Path, index: int) -> None:
     """Delete all snapshots except the one at `index`, and any temporary files from an interrupted `save`."""
-    keep = path_of(directory, index)
+    keep = snapshot_path(directory, index)
     for path in (*directory.glob(_PATTERN), *directory.glob("snap-*.new")):
         if path != keep:
             path.unlink(missing_ok=True)

@@ -36,7 +36,7 @@ WAL_VERSION: Final = 2
 MAGIC: Final = b"FAULTWAL"
 MARKER: Final = b"\xf1\xa7\xc3\x0e"
 # Entries are split into records of about this size, which limits the loss from one bad CRC and the reader's memory.
-RECORD_BODY_GOAL: Final = 1024 * 1024
+RECORD_BODY_TARGET: Final = 1024 * 1024
 RECORD_BODY_MAX: Final = 4 * 1024 * 1024
 
 _SEGMENT = struct.Struct(">8sHHQQII")  # magic, version, shape, number, first sequence, salt, header CRC
@@ -183,7 +183,7 @@ class Replay:
             return self.base_term in (term, None)
         return self.first_index <= index <= self.last_index and self.entries[index - self.first_index].term == term
 
-    def meet(self, snapshot: Snapshot | None, path: str) -> bool:
+    def reconcile(self, snapshot: Snapshot | None, path: str) -> bool:
         """Reconcile the log with a snapshot. Return True if the log was discarded; the caller must then log a `Reset`.
 
         Raises `CorruptLog` if there is a gap between the snapshot and the log.
@@ -218,7 +218,7 @@ class Replay:
         self._clear_entries(index, term)
         self._committed = index
 
-    def segment(self, data: bytes, path: str, *, last: bool) -> int:
+    def apply_segment(self, data: bytes, path: str, *, last: bool) -> int:
         """Apply one segment, and return the offset after its last valid record.
 
         With `last=False` a later segment exists, so this one was fully synced and cannot end in a torn write.

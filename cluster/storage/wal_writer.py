@@ -18,8 +18,8 @@ from cluster.storage.wal import (
     KIND_OF,
     KIND_SHIFT,
     MARKER,
-    RECORD_BODY_GOAL,
     RECORD_BODY_MAX,
+    RECORD_BODY_TARGET,
     RECORD_HEADER,
     Batch,
     Body,
@@ -43,7 +43,7 @@ class WalWriter:
         self.origin = origin  # the first record of the next segment
         self._synced = sequence
 
-    def records(self, persist: Persist) -> bytes:
+    def encode_persist(self, persist: Persist) -> bytes:
         """Encode the records of one `Persist`, hard state first."""
         self._update_origin(persist)
         behind = self.origin.last_index + 1 - persist.commit
@@ -51,7 +51,7 @@ class WalWriter:
             behind = 0
         entries = persist.entries
         plain = persist.hard is None and persist.truncate_from is None and not persist.installed
-        if plain and entries and _data_bytes(entries) <= RECORD_BODY_GOAL:  # by far the most frequent: one record
+        if plain and entries and _data_bytes(entries) <= RECORD_BODY_TARGET:  # by far the most frequent: one record
             return self._encode_record(Batch(persist.first_index, entries), behind)
         bodies = list(_record_bodies(persist))
         last = len(bodies) - 1  # `behind` is relative to the final log end, so only the last record carries it
@@ -59,17 +59,17 @@ class WalWriter:
             [self._encode_record(body, behind if place == last else 0) for place, body in enumerate(bodies)]
         )
 
-    def reset(self, index: int, term: int) -> bytes:
+    def encode_reset(self, index: int, term: int) -> bytes:
         """Encode the record that restarts the log after a snapshot's last entry."""
         data = self._encode_record(Reset(index, term))
         self.origin = Origin(index, term, self.origin.hard)
         return data
 
-    def opening(self) -> bytes:
+    def encode_origin(self) -> bytes:
         """Encode the `Origin` record that starts every segment after the first."""
         return self._encode_record(self.origin)
 
-    def all_synced(self) -> None:
+    def mark_synced(self) -> None:
         """Mark all records encoded so far as durable."""
         self._synced = self.sequence
 
@@ -113,7 +113,7 @@ def _record_bodies(persist: Persist) -> Iterator[Body]:
     first = 0
     size = 0
     for at, entry in enumerate(persist.entries):
-        if size and size + len(entry.data) > RECORD_BODY_GOAL:
+        if size and size + len(entry.data) > RECORD_BODY_TARGET:
             yield Batch(persist.first_index + first, persist.entries[first:at])
             first = at
             size = 0

@@ -11,13 +11,13 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import SECOND
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
+    AckedCountResult,
     ControlMessage,
     CountAcked,
-    Counted,
     History,
     MembersChanged,
-    RanOnce,
     RunOnce,
+    RunOnceResult,
     SetRate,
 )
 
@@ -31,29 +31,31 @@ class ClientConnection:
         self._clients = clients
         self._connection = connection
         self.name = name
-        self._pending: dict[int, asyncio.Future[Counted | RanOnce]] = {}
+        self._pending: dict[int, asyncio.Future[AckedCountResult | RunOnceResult]] = {}
         self._last_request = 0
 
     def send(self, message: ControlMessage) -> None:
         self._connection.send_message(message)
 
-    async def count_acked(self, within_s: float) -> Counted | None:
+    async def count_acked(self, within_s: float) -> AckedCountResult | None:
         """Make the client read back its acknowledged writes. Return None on timeout."""
         response = await self._request(lambda number: CountAcked(number), within_s)
-        return response if isinstance(response, Counted) else None
+        return response if isinstance(response, AckedCountResult) else None
 
-    async def run_once(self, verb: str, key: str, value: str, mode: str, within_s: float) -> RanOnce | None:
+    async def run_once(self, verb: str, key: str, value: str, mode: str, within_s: float) -> RunOnceResult | None:
         """Make the client run one operation with a timeout of `within_s`. Return None if the client does not reply."""
         within_us = round(within_s * 1e6)
         response = await self._request(
             lambda number: RunOnce(number, verb, key, value, mode, within_us), within_s + _RESPONSE_MARGIN_S
         )
-        return response if isinstance(response, RanOnce) else None
+        return response if isinstance(response, RunOnceResult) else None
 
-    async def _request(self, build: Callable[[int], ControlMessage], within_s: float) -> Counted | RanOnce | None:
+    async def _request(
+        self, build: Callable[[int], ControlMessage], within_s: float
+    ) -> AckedCountResult | RunOnceResult | None:
         self._last_request += 1
         number = self._last_request
-        future: asyncio.Future[Counted | RanOnce] = asyncio.get_running_loop().create_future()
+        future: asyncio.Future[AckedCountResult | RunOnceResult] = asyncio.get_running_loop().create_future()
         self._pending[number] = future
         self.send(build(number))
         try:
@@ -67,7 +69,7 @@ class ClientConnection:
         match message:
             case History():
                 self._clients.on_history(message)
-            case Counted(request=number) | RanOnce(request=number):
+            case AckedCountResult(request=number) | RunOnceResult(request=number):
                 future = self._pending.get(number)
                 if future is not None and not future.done():
                     future.set_result(message)

@@ -19,7 +19,7 @@ from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.nodes import ConnectedNodes, NodeConnection
-from cluster.telemetry.control import Batch, Caught, Hello, Turns
+from cluster.telemetry.control import Batch, BreakpointReached, Hello, TraceBatch
 from cluster.telemetry.event_validation import CLOCK_TOLERANCE_US, nodes_if_plausible
 from cluster.telemetry.events import NodeComplaint, NodeReady
 
@@ -56,8 +56,8 @@ class Collector:
         nodes: ConnectedNodes,
         clients: WorkloadClients,
         greet_attached_client: Callable[[ControlConnection, Hello], ConnectionHandler],
-        on_turns: Callable[[Turns], None] = lambda turns: None,
-        on_breakpoint_hit: Callable[[Caught], None] = lambda caught: None,
+        on_turns: Callable[[TraceBatch], None] = lambda turns: None,
+        on_breakpoint_hit: Callable[[BreakpointReached], None] = lambda caught: None,
     ) -> None:
         self._registry = registry
         self._event_hub = event_hub
@@ -116,7 +116,7 @@ class Collector:
         self.rejections += 1
         if now_us() - self._warned_us >= _WARN_EVERY_US:
             self._warned_us = now_us()
-            self._event_hub.tell(NodeComplaint("", now_us(), f"control socket: {why} ({self.rejections} so far)"))
+            self._event_hub.emit(NodeComplaint("", now_us(), f"control socket: {why} ({self.rejections} so far)"))
 
     # ---- NodeListener -------------------------------------------------------------------------------------------
 
@@ -131,14 +131,14 @@ class Collector:
             if event.at_us > now_us() + CLOCK_TOLERANCE_US or nodes_if_plausible((event,), known) is None:
                 self._report_rejection(f"ignored an invalid {type(event).__name__} from node {node.node}")
                 continue
-            self._event_hub.tell(event)
+            self._event_hub.emit(event)
             if isinstance(event, NodeReady):
                 self._registry.ready(event)
 
-    def handle_turns(self, turns: Turns) -> None:
+    def handle_turns(self, turns: TraceBatch) -> None:
         self._on_turns(turns)
 
-    def handle_breakpoint_hit(self, node: NodeConnection, caught: Caught) -> None:
+    def handle_breakpoint_hit(self, node: NodeConnection, caught: BreakpointReached) -> None:
         if self._nodes.hold_at_breakpoint(node, caught):
             self._on_breakpoint_hit(caught)
 

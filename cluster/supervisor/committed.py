@@ -46,7 +46,7 @@ class CommittedProgress:
         """Start from zero, because an operator has wiped data."""
         self._newest = CommittedEntry()
 
-    def event(self, event: Event) -> None:
+    def handle_event(self, event: Event) -> None:
         if isinstance(event, LeaderCommit):
             # The first commit replaces `before` even if it is older. That means lost entries, which are reported
             # once, at startup.

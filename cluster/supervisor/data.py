@@ -19,8 +19,8 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed, NewerFormat, UsageError
 from cluster.core.types import NODES_MAX, NodeId, is_node_id, sorted_by_number
-from cluster.supervisor.initial_voters import initial_voters_of
-from cluster.supervisor.profiles import NODES_USUAL, nodes_of, voters_of
+from cluster.supervisor.initial_voters import infer_initial_voters
+from cluster.supervisor.profiles import DEFAULT_NODES, nodes_of, voters_of
 from cluster.telemetry.control import LabSpec
 from cluster.text.input_files import RejectedFile, read_file
 from cluster.text.input_limits import STATE_BYTES_MAX
@@ -30,7 +30,7 @@ _FILE = "group.json"
 _REPAIR_HINT = "delete it to rebuild the membership from the node directories"
 
 
-class Group(msgspec.Struct, frozen=True, kw_only=True):
+class StoredMembership(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of `group.json`.
 
     Attributes:
@@ -49,12 +49,12 @@ class _Version(msgspec.Struct):
     version: int
 
 
-def settled(spec: LabSpec) -> LabSpec:
+def apply_stored_membership(spec: LabSpec) -> LabSpec:
     """Return the spec with the nodes and initial voters of its data directory. Raise `UsageError` on a conflict."""
     directory = Path(spec.data_dir)
-    group = remembered(directory) if spec.data_dir else None
+    group = read_membership(directory) if spec.data_dir else None
     if group is None:
-        return msgspec.structs.replace(spec, nodes=spec.nodes or NODES_USUAL)
+        return msgspec.structs.replace(spec, nodes=spec.nodes or DEFAULT_NODES)
     count = len(group.nodes)
     founders = len(group.founders)
     if spec.nodes not in (0, count, group.began_with) or (founders and spec.voters not in (0, founders)):
@@ -69,7 +69,7 @@ def settled(spec: LabSpec) -> LabSpec:
     )
 
 
-def remembered(directory: Path) -> Group | None:
+def read_membership(directory: Path) -> StoredMembership | None:
     """Read a directory's membership. Return None if no lab has used the directory.
 
     Raise `UsageError` for a newer file format, and `EnvironmentFailed` for a damaged file.
@@ -81,7 +81,7 @@ def remembered(directory: Path) -> Group | None:
         nodes = tuple(
             sorted_by_number(entry.name for entry in directory.glob("n*") if is_node_id(entry.name) and entry.is_dir())
         )
-        return Group(nodes=nodes, founders=initial_voters_of(directory, nodes)) if nodes else None
+        return StoredMembership(nodes=nodes, founders=infer_initial_voters(directory, nodes)) if nodes else None
     except RejectedFile:
         raise
     except OSError as error:
@@ -90,7 +90,7 @@ def remembered(directory: Path) -> Group | None:
         version = msgspec.json.decode(content, type=_Version).version
         if version > VERSION:
             raise NewerFormat(str(path), "membership file", version, VERSION)
-        group = msgspec.json.decode(content, type=Group)
+        group = msgspec.json.decode(content, type=StoredMembership)
     except UNDECODABLE as error:
         raise EnvironmentFailed(f"{path} is damaged ({error}): {_REPAIR_HINT}") from error
     valid_nodes = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(is_node_id, group.nodes))
@@ -99,11 +99,11 @@ def remembered(directory: Path) -> Group | None:
     return group
 
 
-def remember(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
+def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
     """Write `group.json` with the given nodes. Raise `EnvironmentFailed` if it cannot be written."""
-    known = remembered(directory)
+    known = read_membership(directory)
     began_with = known.began_with if known is not None and known.began_with else spec.nodes
-    group = Group(nodes=nodes, founders=voters_of(spec), began_with=began_with)
+    group = StoredMembership(nodes=nodes, founders=voters_of(spec), began_with=began_with)
     if group == known:
         return
     path = directory / _FILE
@@ -139,7 +139,7 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
             "replace its contents with a number greater than the number of times this directory has been used"
         )
     # Another lab may have used the directory between the first read and the lock.
-    stored = settled(spec)
+    stored = apply_stored_membership(spec)
     if nodes_of(stored) != nodes_of(spec) or voters_of(stored) != voters_of(spec):
         raise EnvironmentFailed(f"{path} was just modified by another lab: try again")
     opened = int(text or "0") + 1
@@ -147,5 +147,5 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
         os.pwrite(claim, f"{opened}\n".encode(), 0)
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path / 'opened'}: {error.strerror}") from error
-    remember(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
+    write_membership(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
     return opened * 10_000

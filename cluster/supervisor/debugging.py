@@ -1,6 +1,6 @@
 """Connects the debugger in an attached client to the nodes. This traffic bypasses the event hub.
 
-Invariant: the supervisor forwards step reports (`Turns`) without decoding their contents.
+Invariant: the supervisor forwards step reports (`TraceBatch`) without decoding their contents.
 """
 
 from __future__ import annotations
@@ -9,14 +9,14 @@ from collections.abc import Callable
 
 from cluster.net.wire import CONTROL
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.seats import Seats
+from cluster.supervisor.seats import LabAttachServer
 from cluster.supervisor.time_control import TimeControl
-from cluster.telemetry.control import Caught, GoOn, StopAt, Turns
+from cluster.telemetry.control import BreakpointReached, ResumeNodes, SetBreakpoints, TraceBatch
 
 
-def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: StopAt | GoOn) -> None:
+def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: SetBreakpoints | ResumeNodes) -> None:
     """Set breakpoints or continue, as an attached debugger requests."""
-    if isinstance(request, StopAt):
+    if isinstance(request, SetBreakpoints):
         nodes.set_breakpoints(request.at)
     else:
         time.resume_dropping(request.lose)
@@ -25,17 +25,17 @@ def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: Stop
 class DebugRelay:
     """Forwards the nodes' step reports and breakpoint hits. `record` receives each step report as an encoded frame."""
 
-    def __init__(self, time: TimeControl, attach_server: Seats, record: Callable[[bytes], None]) -> None:
+    def __init__(self, time: TimeControl, attach_server: LabAttachServer, record: Callable[[bytes], None]) -> None:
         self._time = time
         self._attach_server = attach_server
         self._record = record
 
-    def forward_turns(self, turns: Turns) -> None:
+    def forward_turns(self, turns: TraceBatch) -> None:
         frame = CONTROL.encode(turns)
         self._record(frame)
         self._attach_server.forward_turns(turns, frame)
 
-    def forward_breakpoint_hit(self, caught: Caught) -> None:
+    def forward_breakpoint_hit(self, caught: BreakpointReached) -> None:
         """Freeze the rest of the lab along with the stopped node, and notify the debuggers."""
         self._time.ensure_frozen()
         self._attach_server.forward_breakpoint_hit(caught)

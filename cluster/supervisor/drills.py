@@ -15,19 +15,19 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.model import Every, Expect
 from cluster.commands.roster import Roster
 from cluster.core.types import MS, SECOND, Micros
-from cluster.faults.leases import Lease, Leases
+from cluster.faults.leases import Lease, LeaseTable
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.judges import Judges, all_sockets_read
+from cluster.supervisor.judges import LiveCheckers, all_sockets_read
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.events import LightChanged
-from cluster.telemetry.script.expectation import CANCELLED, LIGHT, ExpectationCheck
-from cluster.telemetry.script.results import repetition_seat
+from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
+from cluster.telemetry.script.results import repetition_client_name
 from cluster.telemetry.view import ClusterView
 
 _WRITES_POLL_US: Micros = 20 * MS
 
 
-async def repeat(lease: Lease, leases: Leases, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
+async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
     """Submit the command of an `every` for as long as its lease is active."""
     assert isinstance(lease.command, Every), "nothing else repeats"
     text = lease.command.command.canonical()
@@ -35,7 +35,7 @@ async def repeat(lease: Lease, leases: Leases, clock: LabClock, submit: Callable
     due_us = clock.now(now_us())
     while lease.id in leases:
         if not leases.frozen:
-            submit(repetition_seat(lease.id), 0, text)
+            submit(repetition_client_name(lease.id), 0, text)
         due_us = max(due_us + every_us, clock.now(now_us()))  # repetitions missed during a stall are skipped
         await clock.sleep(due_us - clock.now(now_us()))
 
@@ -43,7 +43,7 @@ async def repeat(lease: Lease, leases: Leases, clock: LabClock, submit: Callable
 class Expectations:
     """The `expect` commands of a lab that have no result yet."""
 
-    def __init__(self, event_hub: EventHub, checkers: Judges) -> None:
+    def __init__(self, event_hub: EventHub, checkers: LiveCheckers) -> None:
         self._event_hub = event_hub
         self._checkers = checkers
         self._open: list[_OpenExpectation] = []
@@ -66,7 +66,7 @@ class Expectations:
 
     def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
         """Cancel the expectations of ending repetitions, whose windows would extend into the healed cluster."""
-        names = {repetition_seat(lease.id) for lease in ended}
+        names = {repetition_client_name(lease.id) for lease in ended}
         for expectation in self._open:
             if expectation.repetition and (everything or expectation.repetition in names):
                 expectation.cancel()
@@ -82,8 +82,8 @@ class Expectations:
         if result.outcome is CommandOutcome.MISSED:
             self._missed += 1
             evidence = f"{check.expect.canonical()}: {result.detail}"
-            self._event_hub.tell(
-                LightChanged(now_us(), LIGHT, "violated", evidence, self._missed, check.violation_detail)
+            self._event_hub.emit(
+                LightChanged(now_us(), CHECK_NAME, "violated", evidence, self._missed, check.violation_detail)
             )
         return result
 
@@ -113,7 +113,7 @@ class _OpenExpectation:
         return self._result is not None
 
     async def _wait_for_state(self) -> None:
-        await self._event_hub.until(
+        await self._event_hub.wait_until(
             lambda view: self._is_decided(view, now_us()), max(0, self.check.deadline_us - now_us())
         )
 

@@ -32,7 +32,7 @@ class EventHub:
     def listen(self, listener: Listener) -> None:
         self._listeners.append(listener)
 
-    def tell(self, *events: Event) -> None:
+    def emit(self, *events: Event) -> None:
         """Deliver events to the listeners, in the order in which those were registered."""
         self._waiting_events.extend(events)
         if self._is_dispatching:  # called from a listener: the outer call delivers them
@@ -54,7 +54,7 @@ class EventHub:
             if not future.done() and holds(self.view):
                 future.set_result(True)
 
-    async def until(self, holds: Callable[[ClusterView], bool], within_us: Micros) -> bool:
+    async def wait_until(self, holds: Callable[[ClusterView], bool], within_us: Micros) -> bool:
         """Wait until the view satisfies `holds`. Return False on timeout."""
         if holds(self.view):
             return True

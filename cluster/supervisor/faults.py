@@ -12,8 +12,8 @@ from collections.abc import Callable
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.types import SECOND, Micros, NodeId
-from cluster.faults.leases import Lease, Leases
-from cluster.faults.plan import sides_of
+from cluster.faults.leases import Lease, LeaseTable
+from cluster.faults.plan import partition_sides
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
 from cluster.supervisor.members import Members
@@ -26,7 +26,7 @@ class FaultInjector:
 
     def __init__(
         self,
-        leases: Leases,
+        leases: LeaseTable,
         event_hub: EventHub,
         fleet: Fleet,
         members: Members,
@@ -50,7 +50,7 @@ class FaultInjector:
 
     def announce(self, lease: Lease, changed_us: Micros = 0) -> None:
         """Emit `FaultBegan` for a new lease, or again for one whose deadline or targets have changed."""
-        self._event_hub.tell(
+        self._event_hub.emit(
             FaultBegan(
                 at_us=lease.began_us,
                 id=lease.id,
@@ -68,7 +68,7 @@ class FaultInjector:
         """Remove a lease if it is still active, and report its end. The caller reconciles."""
         if lease in self._leases.active():
             self._leases.end(lease.id)
-        self._event_hub.tell(FaultEnded(now_us(), lease.id, why, lease.residue))
+        self._event_hub.emit(FaultEnded(now_us(), lease.id, why, lease.residue))
 
     def end_and_reconcile(self, leases: tuple[Lease, ...], why: str) -> None:
         for lease in leases:
@@ -130,7 +130,7 @@ class FaultInjector:
         plan = self._leases.plan()
         self._plan_version = plan.version
         self._nodes.set_plan(plan)
-        self._event_hub.tell(PlanChanged(now_us(), plan, sides_of(plan, self._members.ports)))
+        self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members.ports)))
 
     def schedule_expiry(self) -> None:
         """Set the timer for the earliest lease deadline."""
@@ -146,7 +146,7 @@ class FaultInjector:
             self._expiry_timer = None
 
     def _expire(self) -> None:
-        due = self._leases.due(now_us())
+        due = self._leases.expired(now_us())
         if due:
             self.end_and_reconcile(due, "expired")
         else:

@@ -16,22 +16,22 @@ from pathlib import Path
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
-from cluster.processes.children import ZYGOTE_GONE, Children
+from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.exits import FROM_OUTSIDE, Exit
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeComplaint, NodeReady, ProcessChanged, UnexpectedExit
 
 # Builds the launch parameters for a process's next start: epoch -> (entry point, payload, log file).
-Recipe = Callable[[int], tuple[str, bytes, Path]]
+LaunchBuilder = Callable[[int], tuple[str, bytes, Path]]
 
 
 @dataclass(slots=True)
-class Member:
+class ManagedProcess:
     """The desired and actual state of one node or workload client."""
 
     name: str
-    recipe: Recipe
+    recipe: LaunchBuilder
     is_node: bool
     # Desired state.
     wanted: bool = False  # should have a process
@@ -54,17 +54,17 @@ class Member:
 class Fleet:
     """Nodes and workload clients by name. Callers set the desired state with `set_running` and `set_paused`."""
 
-    def __init__(self, children: Children, event_hub: EventHub, first_epoch: int = 0) -> None:
+    def __init__(self, children: ProcessOwner, event_hub: EventHub, first_epoch: int = 0) -> None:
         self._children = children
         self._event_hub = event_hub
         self._first_epoch = first_epoch
-        self._members: dict[str, Member] = {}
-        self._by_process: dict[str, Member] = {}
+        self._members: dict[str, ManagedProcess] = {}
+        self._by_process: dict[str, ManagedProcess] = {}
         self._exits: list[asyncio.Future[None]] = []
 
-    def register(self, name: str, recipe: Recipe, *, is_node: bool) -> None:
+    def register(self, name: str, recipe: LaunchBuilder, *, is_node: bool) -> None:
         """Add a member without starting it."""
-        self._members[name] = Member(name, recipe, is_node, epoch=self._first_epoch)
+        self._members[name] = ManagedProcess(name, recipe, is_node, epoch=self._first_epoch)
 
     # ---- queries ------------------------------------------------------------------------------------------------
 
@@ -130,7 +130,7 @@ class Fleet:
                 self._continue(member)
             self._children.signal(member.process, signal.SIGTERM)
 
-    def _reconcile(self, member: Member) -> None:
+    def _reconcile(self, member: ManagedProcess) -> None:
         if member.process and not member.wanted:
             if not member.killed:
                 member.killed = True
@@ -142,16 +142,16 @@ class Fleet:
         elif not member.process and member.wanted:
             self._start(member)
 
-    def _stop(self, member: Member) -> None:
+    def _stop(self, member: ManagedProcess) -> None:
         member.stopped = member.stop_due = True
         self._children.signal(member.process, signal.SIGSTOP)
 
-    def _continue(self, member: Member) -> None:
+    def _continue(self, member: ManagedProcess) -> None:
         member.stopped = False
         member.continue_due = True
         self._children.signal(member.process, signal.SIGCONT)
 
-    def _start(self, member: Member) -> None:
+    def _start(self, member: ManagedProcess) -> None:
         member.epoch += 1
         member.process = f"{member.name}.{member.epoch}"
         member.stopped = member.killed = member.ready = member.stop_due = member.continue_due = False
@@ -183,7 +183,7 @@ class Fleet:
             case Refused(why=why):
                 self._process_ended(member, Exit(f"not started: {why}", "", None, (), by_itself=True))
 
-    def _process_continued(self, member: Member) -> None:
+    def _process_continued(self, member: ManagedProcess) -> None:
         self._report_state(
             member,
             "up" if member.ready else "starting",
@@ -208,7 +208,7 @@ class Fleet:
             if not member.stopped:
                 self._report_state(member, "up", member.why)
 
-    def _process_ended(self, member: Member, exit: Exit) -> None:
+    def _process_ended(self, member: ManagedProcess, exit: Exit) -> None:
         del self._by_process[member.process]
         expected = member.killed or not member.wanted
         if member.killed:
@@ -230,17 +230,17 @@ class Fleet:
             if not exit_seen.done():
                 exit_seen.set_result(None)
 
-    def _report_unexpected_exit(self, member: Member, pid: int, exit: Exit) -> None:
+    def _report_unexpected_exit(self, member: ManagedProcess, pid: int, exit: Exit) -> None:
         member.wanted = False  # no automatic restart
         if not member.is_node:
-            self._event_hub.tell(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
+            self._event_hub.emit(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
         event = UnexpectedExit(
             now_us(), member.name, pid, exit.how, exit.signal, exit.code, exit.last_words, exit.by_itself
         )
-        self._event_hub.tell(event)
+        self._event_hub.emit(event)
 
-    def _report_state(self, member: Member, state: str, why: str) -> None:
+    def _report_state(self, member: ManagedProcess, state: str, why: str) -> None:
         member.state = state
         if member.is_node:
             changed = ProcessChanged(now_us(), member.name, state, member.pid, member.epoch, why)
-            self._event_hub.tell(changed)
+            self._event_hub.emit(changed)

@@ -19,7 +19,7 @@ from cluster.core.types import NodeId
 from cluster.storage import segment_files, snapshot_files, wal
 
 
-def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
+def infer_initial_voters(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
     """Return the initial voters among `nodes`, which must be sorted by number. Return () if the data does not tell."""
     disks = {node: disk for node in nodes if (disk := _read_node_disk(directory / node)) is not None}
     snapshots = [snapshot for _, snapshot in disks.values() if snapshot is not None]
@@ -37,13 +37,13 @@ def initial_voters_of(directory: Path, nodes: Sequence[NodeId]) -> tuple[NodeId,
 def _read_node_disk(directory: Path) -> tuple[wal.Replay, Snapshot | None] | None:
     log = wal.Replay()
     snapshot = None
-    paths = segment_files.segments_in(directory)
+    paths = segment_files.list_segments(directory)
     try:
         with suppress(CorruptLog):
             for path in paths:
                 segment_files.read_segment(log, path, last=path == paths[-1])
         with suppress(CorruptLog):
-            snapshot = snapshot_files.newest(directory)
+            snapshot = snapshot_files.read_newest(directory)
     except (NewerFormat, OSError):
         return None
     return log, snapshot

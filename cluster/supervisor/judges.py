@@ -23,7 +23,7 @@ from cluster.check.linearizability import LiveChecker
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND, Micros
-from cluster.telemetry.control import NOT_SWAPPED, RESET, SLOT_PREFIX, Counted, History, HistoryLine
+from cluster.telemetry.control import NOT_SWAPPED, RESET, SLOT_PREFIX, AckedCountResult, History, HistoryLine
 from cluster.telemetry.events import AckedCounted, Event, LightChanged, OpsCounted
 from cluster.telemetry.hot_keys import hot_key_unused_from
 from cluster.telemetry.violations import ViolationDetail
@@ -39,7 +39,7 @@ _LATENCIES_MAX = 20_000
 Publish = Callable[[Event], None]
 
 
-class Judges:
+class LiveCheckers:
     """The linearizability, invariant and acknowledged-write checks of a lab. Call `tick` a few times per second."""
 
     def __init__(
@@ -56,9 +56,9 @@ class Judges:
         self._gaps = GapMeter()
         self._outage_before_us = 0  # before the last reset
         self._longest_gap_before_us = 0
-        self.start_anew()
+        self.reset()
 
-    def start_anew(self, now: Micros | None = None) -> None:
+    def reset(self, now: Micros | None = None) -> None:
         """Discard the checkers' state for a new cluster. `now` is the time of the reset, to record in the history."""
         if now is not None:
             self._record_line(HistoryLine(-1, "info", RESET, "", (), now, ""))
@@ -76,7 +76,7 @@ class Judges:
 
     # ---- input --------------------------------------------------------------------------------------------------
 
-    def history(self, history: History, now: Micros) -> None:
+    def add_history(self, history: History, now: Micros) -> None:
         """Count, record and queue a batch of a client's history."""
         for line in history.lines:
             self._count(line)
@@ -103,12 +103,12 @@ class Judges:
         self._lines_queued += 1
         heapq.heappush(self._queued_lines, (line.at_us, self._lines_queued, line, now))
 
-    def event(self, event: Event) -> None:
+    def handle_event(self, event: Event) -> None:
         """Feed an event to the invariant monitors."""
         if self._monitors.feed(event):
             self._emit_invariant_statuses(event.at_us)
 
-    def counted(self, counts: list[Counted], now: Micros, lacking: str = "") -> None:
+    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, lacking: str = "") -> None:
         """Update the `acked` check from the clients' read-back. `lacking` explains why `counts` is incomplete."""
         complete = bool(counts) and not lacking and all(count.complete for count in counts)
         acked = sum(count.acked for count in counts)
@@ -131,7 +131,7 @@ class Judges:
 
     # ---- output -------------------------------------------------------------------------------------------------
 
-    def pulse(self, now: Micros, read_us: Micros | None = None) -> None:
+    def tick(self, now: Micros, read_us: Micros | None = None) -> None:
         """Check the lines that have waited long enough, and emit the statuses that changed.
 
         `read_us` is the result of `all_sockets_read`.
@@ -150,7 +150,7 @@ class Judges:
             self._set_status("acked", "ok", "not verified yet", 0, now)
 
     def _check_line(self, line: HistoryLine, now: Micros) -> None:
-        lab_us = self._clock.then(line.at_us)  # a freeze does not count as unavailability
+        lab_us = self._clock.past_lab_time(line.at_us)  # a freeze does not count as unavailability
         self._gaps.feed(line if lab_us == line.at_us else replace(line, at_us=lab_us))
         if line.key.startswith(SLOT_PREFIX):
             return  # each has a single writer, and the `acked` check covers them
@@ -165,10 +165,10 @@ class Judges:
         self._monitors.feed(line)
 
     def _outage_us(self) -> Micros:
-        return self._outage_before_us + self._gaps.availability_so_far().outage_us
+        return self._outage_before_us + self._gaps.snapshot().outage_us
 
     def _longest_gap_us(self) -> Micros:
-        return max(self._longest_gap_before_us, self._gaps.availability_so_far().longest_us)
+        return max(self._longest_gap_before_us, self._gaps.snapshot().longest_us)
 
     def _forget_idle_keys(self, now: Micros) -> None:
         while self._key_last_used_us:
@@ -191,7 +191,7 @@ class Judges:
         return "operations arrived faster than the checker could process them" if self._overflowed else ""
 
     def _emit_invariant_statuses(self, now: Micros) -> None:
-        for light, status in self._monitors.lights().items():
+        for light, status in self._monitors.statuses().items():
             self._set_status(light, status.state, status.evidence, status.checked, now, status.detail)
 
     def _set_status(
@@ -204,7 +204,7 @@ class Judges:
         self._statuses[light] = (state, evidence, checked)
         self._publish(LightChanged(now, light, state, evidence, checked, detail))
 
-    def ops(self, now: Micros) -> OpsCounted:
+    def take_op_counts(self, now: Micros) -> OpsCounted:
         """Return the operation totals, and the latency percentiles since the previous call."""
         latencies = sorted(self._latencies)
         self._latencies = []
@@ -233,7 +233,7 @@ async def all_sockets_read() -> Micros:
     return began_us
 
 
-def _lost_writes_detail(counts: list[Counted]) -> ViolationDetail:
+def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
     lost = sum(count.lost for count in counts)
     first = next((count.first_lost for count in counts if count.first_lost is not None), None)
     if first is None:

@@ -10,17 +10,17 @@ import random
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster.clock.lab_clock import LabClockSetter
+from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, NodeId
-from cluster.faults.leases import Leases
-from cluster.processes.children import Children
+from cluster.faults.leases import LeaseTable
+from cluster.processes.children import ProcessOwner
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.committed import CommittedProgress
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.judges import Judges
+from cluster.supervisor.judges import LiveCheckers
 from cluster.supervisor.members import LabLocation, Members
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import build_lab_opened
@@ -44,7 +44,7 @@ class Lab:
         spec: LabSpec,
         location: LabLocation,
         event_hub: EventHub,
-        children: Children,
+        children: ProcessOwner,
         tasks: asyncio.TaskGroup,
         record_history: Callable[[HistoryLine], None],
     ) -> None:
@@ -55,13 +55,13 @@ class Lab:
         self.kept = spec.keep
         self.ending = False
         self.rng = random.Random(spec.seed)
-        self.clock = LabClockSetter(location.clock_path)
-        self.leases = Leases()
+        self.clock = LabClockWriter(location.clock_path)
+        self.leases = LeaseTable()
         self._committed = CommittedProgress(Path(location.nodes_dir))
         self.fleet = Fleet(children, event_hub, location.first_epoch)
-        self.checkers = checkers = Judges(event_hub.tell, record_history, self.clock)
+        self.checkers = checkers = LiveCheckers(event_hub.emit, record_history, self.clock)
         self.nodes = ConnectedNodes(self.clock, recording=spec.turns)
-        self.clients = WorkloadClients(self.clock, lambda history: checkers.history(history, now_us()))
+        self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
         self.members = Members(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
         self.workload = Workload(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
         self.faults = FaultInjector(
@@ -72,7 +72,7 @@ class Lab:
     def open(self) -> None:
         """Emit `LabOpened` and start the voters. `startup.complete` starts the other processes."""
         members = self.members
-        self.event_hub.tell(
+        self.event_hub.emit(
             build_lab_opened(
                 run=self._location.run,
                 seed=members.seed,
@@ -85,14 +85,14 @@ class Lab:
             )
         )
         if self.kept:
-            self.event_hub.tell(LabKept(now_us()))
+            self.event_hub.emit(LabKept(now_us()))
         self.faults.publish_plan()
         for node in members.voters:
             members.start_node(node, "started")
 
     def handle_event(self, event: Event) -> None:
         """Pass an event from the hub to the parts that react to events."""
-        self._committed.event(event)
+        self._committed.handle_event(event)
         if isinstance(event, GroupChanged):
             self.members.announce()  # workload clients follow the current voters
         self.time.handle_event(event)
@@ -118,13 +118,13 @@ class Lab:
         await self.fleet.wait_for_exit(processes)
         for node in self.members.nodes:
             self.wipe(node)
-        self.checkers.start_anew(now_us())
+        self.checkers.reset(now_us())
         self.faults.publish_plan()
         for node in self.members.nodes:
             self.members.start_node(node, "reset")
         self.members.start_clients("reset")
         self.faults.schedule_expiry()
-        has_leader = await self.event_hub.until(lambda view: leader_of(view) is not None, 10 * SECOND)
+        has_leader = await self.event_hub.wait_until(lambda view: leader_of(view) is not None, 10 * SECOND)
         self._committed.forget()  # again, because the old cluster's last events may have arrived late
         if self.workload.enabled:
             self.workload.set_rate(self.workload.rate)

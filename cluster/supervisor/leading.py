@@ -46,12 +46,12 @@ class LeaderRequests:
             return request.evaluate(view) is not None or request.recipient(view) is not None
 
         while (left_us := deadline_us - self._lab_now_us()) > 0:
-            await hub.until(can_proceed, left_us)
+            await hub.wait_until(can_proceed, left_us)
             if result := request.evaluate(hub.view):
                 return result
             if leader := request.recipient(hub.view):
                 await self._send(request, leader)
-                await hub.until(lambda view: request.evaluate(view) is not None, RETRY_US)
+                await hub.wait_until(lambda view: request.evaluate(view) is not None, RETRY_US)
         return request.conclude(hub.view)
 
     async def _send(self, request: LeaderRequest, leader: NodeId) -> None:

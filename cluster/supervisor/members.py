@@ -12,7 +12,7 @@ import msgspec
 from cluster.clock.monotonic import now_us
 from cluster.core.policy import Policy
 from cluster.core.types import NodeId
-from cluster.faults.leases import Leases
+from cluster.faults.leases import LeaseTable
 from cluster.processes import ports
 from cluster.supervisor import data
 from cluster.supervisor.clients import WorkloadClients
@@ -58,7 +58,7 @@ class Members:
         location: LabLocation,
         event_hub: EventHub,
         fleet: Fleet,
-        leases: Leases,
+        leases: LeaseTable,
         nodes: ConnectedNodes,
         clients: WorkloadClients,
     ) -> None:
@@ -97,12 +97,12 @@ class Members:
 
         Raise `EnvironmentFailed` if no port is free or the membership file cannot be written.
         """
-        port = ports.another(self.ports.values())
+        port = ports.allocate_next(self.ports.values())
         if self._spec.data_dir:
-            data.remember(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
+            data.write_membership(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
         self.ports[node] = port
         self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
-        self._event_hub.tell(NodeEnlisted(now_us(), node))
+        self._event_hub.emit(NodeEnlisted(now_us(), node))
         self.announce()
         self.start_node(node, "added to the lab")
 

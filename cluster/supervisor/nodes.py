@@ -19,17 +19,17 @@ from cluster.faults.plan import FaultPlan, plan_for_node
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.control import (
     Batch,
-    Caught,
+    BreakpointReached,
     ControlMessage,
-    GoOn,
     MembersChanged,
     NodeOrder,
-    Obeyed,
-    RecordTurns,
+    OrderResult,
+    ResumeNodes,
+    SetBreakpoints,
     SetPlan,
     SetPolicy,
-    StopAt,
-    Turns,
+    SetTracing,
+    TraceBatch,
 )
 
 
@@ -38,9 +38,9 @@ class NodeListener(Protocol):
 
     def handle_batch(self, node: NodeConnection, batch: Batch) -> None: ...
 
-    def handle_turns(self, turns: Turns) -> None: ...
+    def handle_turns(self, turns: TraceBatch) -> None: ...
 
-    def handle_breakpoint_hit(self, node: NodeConnection, caught: Caught) -> None: ...
+    def handle_breakpoint_hit(self, node: NodeConnection, caught: BreakpointReached) -> None: ...
 
     def handle_disconnect(self, node: NodeConnection) -> None: ...
 
@@ -54,7 +54,7 @@ class NodeConnection:
         self.epoch = epoch
         self._listener = listener
         self._unsent_plan: FaultPlan | None = None
-        self._pending: dict[int, asyncio.Future[Obeyed]] = {}
+        self._pending: dict[int, asyncio.Future[OrderResult]] = {}
         self._last_request = 0
 
     def send(self, message: ControlMessage) -> None:
@@ -64,7 +64,7 @@ class NodeConnection:
         self._unsent_plan = plan
         self.writable()
 
-    async def request(self, verb: str, argument: str, clock: LabClock, within_s: float) -> Obeyed | None:
+    async def request(self, verb: str, argument: str, clock: LabClock, within_s: float) -> OrderResult | None:
         """Send a command and return the response, or None after `within_s` on `clock`."""
         self._last_request += 1
         number = self._last_request
@@ -84,13 +84,13 @@ class NodeConnection:
 
     def received(self, message: ControlMessage) -> None:
         match message:
-            case Caught(node=self.node):
+            case BreakpointReached(node=self.node):
                 self._listener.handle_breakpoint_hit(self, message)
             case Batch():
                 self._listener.handle_batch(self, message)
-            case Turns(node=self.node):
+            case TraceBatch(node=self.node):
                 self._listener.handle_turns(message)
-            case Obeyed(request=number):
+            case OrderResult(request=number):
                 response = self._pending.get(number)
                 if response is not None and not response.done():
                     response.set_result(message)
@@ -111,7 +111,7 @@ class ConnectedNodes:
     """The connected nodes by name. Each setter also applies to nodes that connect later.
 
     Attributes:
-        recording: Whether nodes report their steps and messages, as `Turns`.
+        recording: Whether nodes report their steps and messages, as `TraceBatch`.
     """
 
     def __init__(self, clock: LabClock, *, recording: bool = False) -> None:
@@ -121,7 +121,7 @@ class ConnectedNodes:
         self._plan = FaultPlan()
         self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
         self._members: MembersChanged | None = None  # None until the membership changes
-        self._breakpoints = StopAt(())
+        self._breakpoints = SetBreakpoints(())
         self._at_breakpoint: list[NodeConnection] = []
 
     def add(self, node: NodeConnection) -> None:
@@ -134,7 +134,7 @@ class ConnectedNodes:
         node.set_plan(self._plan)
         if self._raft_policy is not None:
             node.send(SetPolicy(self._raft_policy))
-        node.send(RecordTurns(self.recording))
+        node.send(SetTracing(self.recording))
         node.send(self._breakpoints)
         if self._members is not None:
             node.send(self._members)
@@ -171,21 +171,21 @@ class ConnectedNodes:
 
     def set_recording(self, *, on: bool) -> None:
         self.recording = on
-        self._broadcast(RecordTurns(on))
+        self._broadcast(SetTracing(on))
 
     # ---- breakpoints --------------------------------------------------------------------------------------------
 
     def set_breakpoints(self, texts: tuple[str, ...]) -> None:
         """Replace the breakpoints, and turn recording on if there are any."""
-        self._breakpoints = StopAt(texts, self._breakpoints.version + 1)
+        self._breakpoints = SetBreakpoints(texts, self._breakpoints.version + 1)
         if texts and not self.recording:
             self.set_recording(on=True)
         self._broadcast(self._breakpoints)
 
-    def hold_at_breakpoint(self, node: NodeConnection, caught: Caught) -> bool:
+    def hold_at_breakpoint(self, node: NodeConnection, caught: BreakpointReached) -> bool:
         """Keep a node at the breakpoint that it hit. If that breakpoint is outdated, continue it and return False."""
         if caught.version != self._breakpoints.version:
-            node.send(GoOn(()))
+            node.send(ResumeNodes(()))
             return False
         self._at_breakpoint.append(node)
         return True
@@ -198,7 +198,7 @@ class ConnectedNodes:
         stopped = self._at_breakpoint
         self._at_breakpoint = []
         for node in stopped:
-            node.send(GoOn(drop_at))
+            node.send(ResumeNodes(drop_at))
 
     # ---- commands -----------------------------------------------------------------------------------------------
 
@@ -209,7 +209,7 @@ class ConnectedNodes:
             connection.send(NodeOrder(verb, argument))
         return connection is not None
 
-    async def request(self, node: NodeId, verb: str, argument: str, within_s: float) -> Obeyed | None:
+    async def request(self, node: NodeId, verb: str, argument: str, within_s: float) -> OrderResult | None:
         """Send a command and return the response, or None if the node is not connected or times out in lab time."""
         connection = self._connections.get(node)
         return None if connection is None else await connection.request(verb, argument, self._clock, within_s)

@@ -16,7 +16,7 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
-from cluster.commands.toggles import with_toggle
+from cluster.commands.toggles import with_setting
 from cluster.commands.verbs import display_command
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -27,10 +27,10 @@ from cluster.supervisor.lab import Lab
 from cluster.supervisor.leading import LeaderRequests
 from cluster.telemetry.command_outcome import CommandFailed, CommandOutcome, CommandResult, classify_error
 from cluster.telemetry.events import ENDED_BY_CRASH, CommandDone, FaultBegan, FaultEnded, FreezeChanged, LabKept
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
-from cluster.telemetry.script.results import repetition_seat
+from cluster.telemetry.script.results import repetition_client_name
 
 _WAITING_MAX = 32
 _OPERATION_WITHIN_S = COMMAND_TIMEOUT_US / SECOND
@@ -80,11 +80,11 @@ class CommandExecutor:
 
     def _respond(self, seat: str, request: int, text: str, response: Response) -> None:
         result = CommandResult(CommandOutcome.DONE, response) if isinstance(response, str) else response
-        self._lab.event_hub.tell(CommandDone.from_result(now_us(), seat, request, text, result))
+        self._lab.event_hub.emit(CommandDone.from_result(now_us(), seat, request, text, result))
 
     def _dispatch(self, command: model.Command, seat: str, asked: str) -> CommandAnswer:
         self._expectations.conclude_expired()
-        roster = roster_of(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30))
+        roster = build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30))
         if isinstance(command, model.Expect):
             return self._expect(command, roster, seat)
         concrete = command.resolved(roster)
@@ -123,7 +123,7 @@ class CommandExecutor:
         return _lease_result(lease)
 
     def _expect(self, expect: model.Expect, roster: Roster, seat: str) -> CommandAnswer:
-        is_repeated = any(repetition_seat(lease.id) == seat for lease in self._lab.leases.active())
+        is_repeated = any(repetition_client_name(lease.id) == seat for lease in self._lab.leases.active())
         return self._expectations.start(expect, roster, seat if is_repeated else "")
 
     def _pause_or_crash(self, fault: model.Pause | model.Crash, roster: Roster, seat: str, asked: str) -> CommandResult:
@@ -146,7 +146,7 @@ class CommandExecutor:
         return _lease_result(lease)
 
     def _heal(self, asked: model.Heal, heal: model.Heal) -> str:
-        leases = self._lab.leases.meant(heal)
+        leases = self._lab.leases.matching(heal)
         self._expectations.cancel_repeated(leases, everything=heal == model.Heal())
         if not heal.targets and not len(self._lab.leases):
             # Verify even if there is nothing to heal: the operator wants the result.
@@ -193,7 +193,7 @@ class CommandExecutor:
         now = now_us()
         for node in wipe.targets:
             self._lab.wipe(node)
-        self._lab.event_hub.tell(
+        self._lab.event_hub.emit(
             FaultBegan(now, number, "wipe", text, text, wipe.targets, 0, seat),
             FaultEnded(now, number, "done", "the data on disk is lost"),
         )
@@ -219,7 +219,7 @@ class CommandExecutor:
 
     def _keep(self, _keep: model.Keep, seat: str) -> str:
         self._lab.kept = True
-        self._lab.event_hub.tell(LabKept(now_us()))
+        self._lab.event_hub.emit(LabKept(now_us()))
         return "the lab will keep running: reattach with faultline attach, or stop it with faultline attach --stop"
 
     def _messages(self, wanted: model.Messages, seat: str) -> str:
@@ -236,7 +236,7 @@ class CommandExecutor:
         try:
             if self._lab.leases.frozen or self._lab.time.freeze_at:
                 self._lab.time.freeze_at = ""
-                self._lab.event_hub.tell(FreezeChanged(began_us, False))
+                self._lab.event_hub.emit(FreezeChanged(began_us, False))
             has_leader = await self._lab.reset()
         finally:
             self._resetting = False
@@ -252,7 +252,7 @@ class CommandExecutor:
     # ---- protocols and data -------------------------------------------------------------------------------------
 
     def _transfer(self, transfer: model.Transfer, seat: str) -> CommandAnswer:
-        preconditions.check_transfer(transfer, roster_of(self._lab.event_hub.view))
+        preconditions.check_transfer(transfer, build_roster(self._lab.event_hub.view))
         self._check_can_wait()
         return self._leader_requests.execute(transfer)
 
@@ -294,7 +294,7 @@ class CommandExecutor:
 
     def _rumour(self, rumour: model.Rumour, seat: str) -> str:
         self._check_not_frozen()
-        running = roster_of(self._lab.event_hub.view).running
+        running = build_roster(self._lab.event_hub.view).running
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"
         while running:
             node = running[self._lab.rng.randrange(len(running))]
@@ -337,7 +337,7 @@ class CommandExecutor:
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
     def _set(self, toggle: model.SetToggle, seat: str) -> str:
-        self._lab.members.policy = with_toggle(self._lab.members.policy, toggle.toggle, toggle.value)
+        self._lab.members.policy = with_setting(self._lab.members.policy, toggle.toggle, toggle.value)
         return f"{toggle.toggle} set to {toggle.value}; applies to each node when it next starts"
 
 

@@ -29,8 +29,8 @@ from cluster.clock import lab_clock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
 from cluster.processes import ports, rundir
-from cluster.processes.children import ZYGOTE_GONE, Children
-from cluster.processes.limits import THREADS_OF_A_NODE, check_limits, refusal
+from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
+from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
 from cluster.session.journal import HistoryFile, Journal
@@ -44,7 +44,7 @@ from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
 from cluster.supervisor.orders import CommandExecutor
 from cluster.supervisor.profiles import check_spec, voters_of
-from cluster.supervisor.seats import Seats
+from cluster.supervisor.seats import LabAttachServer
 from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened
@@ -66,12 +66,12 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
     """
     with ExitStack() as stack:
         try:
-            spec = data.settled(spec)
+            spec = data.apply_stored_membership(spec)
             check_spec(spec)
             _check_machine(spec)
-            spec = seeded(spec)
+            spec = with_seed(spec)
             base = rundir.base_dir(spec.run_base)
-            rundir.sweep(base)
+            rundir.remove_stale(base)
             run_dir = rundir.make(base)
             stack.callback(run_dir.close)
             location = _prepare_location(spec, run_dir, stack)
@@ -85,8 +85,12 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
         except EnvironmentFailed as error:
             return _refuse(answer, str(error), usage=False)
         except OSError as error:
-            return _refuse(answer, refusal(error) or f"{error.filename or 'the system'}: {error.strerror}", usage=False)
-        clean = asyncio.run(_serve(spec, location, Children(zygote_pid, channel, zygote_log), records, tie, answer))
+            return _refuse(
+                answer,
+                describe_limit_error(error) or f"{error.filename or 'the system'}: {error.strerror}",
+                usage=False,
+            )
+        clean = asyncio.run(_serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), records, tie, answer))
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
 
@@ -96,12 +100,12 @@ def _check_machine(spec: LabSpec) -> None:
     The supervisor has one connection per node. A voter has two per other voter, plus those of its clients.
     """
     files = 24 + max(spec.nodes, 2 * len(voters_of(spec)))
-    threads = THREADS_OF_A_NODE * spec.nodes + spec.clients
+    threads = THREADS_PER_NODE * spec.nodes + spec.clients
     others = 6  # the UI process, this process and the zygote
     check_limits(f"a lab of {spec.nodes} node{'s' * (spec.nodes > 1)}", files=files, processes=threads + others)
 
 
-def seeded(spec: LabSpec) -> LabSpec:
+def with_seed(spec: LabSpec) -> LabSpec:
     """Return the spec with a random seed if it has none. The seed is short enough to retype."""
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
@@ -116,10 +120,10 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
     nodes_dir = run_dir.path / "nodes"
     first_epoch = 0
     if spec.data_dir:
-        nodes_dir = rundir.told(rundir.absolute(spec.data_dir))
+        nodes_dir = rundir.require_utf8(rundir.absolute(spec.data_dir))
         first_epoch = data.claim(nodes_dir, spec, stack)
     clock_path = str(run_dir.path / "clock")
-    lab_clock.make(clock_path)
+    lab_clock.create_clock_page(clock_path)
     allocated = ports.allocate(spec.nodes, spec.base_port)
     stack.callback(allocated.close)
     return LabLocation(
@@ -176,7 +180,7 @@ class _Records:
     def report_write_failures(self, event_hub: EventHub) -> None:
         """Emit one event for each write failure that has not been reported yet."""
         while self._losses:
-            event_hub.tell(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._losses.pop(0)))
+            event_hub.emit(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._losses.pop(0)))
 
     def close(self) -> None:
         if self.journal is not None:
@@ -195,7 +199,7 @@ class _UiPipe(asyncio.Protocol):
 
 
 async def _serve(
-    spec: LabSpec, location: LabLocation, children: Children, records: _Records, tie: int, answer: BinaryIO
+    spec: LabSpec, location: LabLocation, children: ProcessOwner, records: _Records, tie: int, answer: BinaryIO
 ) -> bool:
     """Assemble the lab, serve it until it is asked to end, and return whether it shut down cleanly."""
     loop = asyncio.get_running_loop()
@@ -208,7 +212,7 @@ async def _serve(
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
     lab = Lab(spec, location, event_hub, children, tasks, records.line)
-    attach_server = Seats(
+    attach_server = LabAttachServer(
         event_hub,
         CommandExecutor(lab).execute,
         partial(_end_if_deserted, lab, end),
@@ -225,7 +229,7 @@ async def _serve(
         relay.forward_breakpoint_hit,
     )
     event_hub.listen(records.event)
-    event_hub.listen(lab.checkers.event)
+    event_hub.listen(lab.checkers.handle_event)
     event_hub.listen(lab.handle_event)
 
     def on_zygote_lost() -> None:
@@ -282,7 +286,7 @@ def _end_on_signals(loop: asyncio.AbstractEventLoop, end: Callable[[str], None],
 async def _watch_ui_pipe(
     loop: asyncio.AbstractEventLoop,
     tie: int,
-    attach_server: Seats,
+    attach_server: LabAttachServer,
     end: Callable[[str], None],
     tasks: asyncio.TaskGroup,
 ) -> None:
@@ -298,16 +302,16 @@ async def _watch_ui_pipe(
     tasks.create_task(watch())
 
 
-async def _run_periodic_work(lab: Lab, records: _Records, attach_server: Seats) -> None:
+async def _run_periodic_work(lab: Lab, records: _Records, attach_server: LabAttachServer) -> None:
     """Emit heartbeats and counters, run the checkers and flush the recording, until cancelled."""
     tick = 0
     while True:
         usage = resource.getrusage(resource.RUSAGE_SELF)
-        lab.event_hub.tell(Heartbeat(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
+        lab.event_hub.emit(Heartbeat(now_us(), round((usage.ru_utime + usage.ru_stime) * 1e6)))
         read_us = await all_sockets_read()
-        lab.checkers.pulse(now_us(), read_us)
+        lab.checkers.tick(now_us(), read_us)
         if tick % 2 == 0:
-            lab.event_hub.tell(lab.checkers.ops(now_us()))
+            lab.event_hub.emit(lab.checkers.take_op_counts(now_us()))
         records.flush()
         lab.save_committed()
         if attach_server.has_had_operator:  # before that, no operator would see the event

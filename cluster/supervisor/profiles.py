@@ -13,7 +13,7 @@ import msgspec
 
 from cluster import __version__
 from cluster.clock.monotonic import now_us
-from cluster.commands.toggles import check_mistakes, mistakes_in, with_mistakes
+from cluster.commands.toggles import bugs_in, check_bug_names, with_bugs
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
@@ -21,7 +21,7 @@ from cluster.core.types import MS, NODES_MAX, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.telemetry.events import LabOpened
 
-NODES_USUAL = 5
+DEFAULT_NODES = 5
 _MANY_NODES = 20
 STATE_INTERVAL_US: Micros = 100 * MS
 _STATE_INTERVAL_MANY_US: Micros = 500 * MS  # changes in between are reported by their own events
@@ -73,7 +73,7 @@ def check_spec(spec: LabSpec) -> None:
         raise UsageError(f"the workload rate must be 0 to 100000 operations per second, not {spec.workload_rate:g}")
     if not 1 <= spec.clients <= 32:
         raise UsageError(f"the workload must have 1 to 32 clients, not {spec.clients}")
-    check_mistakes(spec.mistakes)
+    check_bug_names(spec.mistakes)
 
 
 def nodes_of(spec: LabSpec) -> tuple[NodeId, ...]:
@@ -88,7 +88,7 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 def policy_of(spec: LabSpec) -> Policy:
     """Return the policy for all processes: the profile, adjusted for the number of nodes, with the injected bugs."""
     policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
-    return with_mistakes(policy, spec.mistakes)
+    return with_bugs(policy, spec.mistakes)
 
 
 def with_quick_first_election(policy: Policy, place: int) -> Policy:
@@ -155,7 +155,7 @@ def build_lab_opened(
         fanout=policy.gossip.fanout,
         started_wall_s=time.time(),
         version=__version__,
-        mistakes=mistakes_in(policy),
+        mistakes=bugs_in(policy),
         committed=committed,
         committed_term=committed_term,
     )

@@ -20,20 +20,20 @@ from cluster.clock.monotonic import now_us
 from cluster.commands.words import LINE_CHARS_MAX
 from cluster.core.errors import ProtocolError
 from cluster.net.attach import AttachServer
-from cluster.net.wire import CONTROL, heard_frames
+from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.supervisor.control_connection import ConnectionHandler, ControlConnection
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.control import (
-    Ask,
-    Caught,
+    BreakpointReached,
     ControlMessage,
     Goodbye,
-    GoOn,
-    HearTurns,
     Hello,
     PauseEvents,
-    StopAt,
-    Turns,
+    ResumeNodes,
+    SetBreakpoints,
+    SubmitCommand,
+    SubscribeTrace,
+    TraceBatch,
     Welcome,
 )
 from cluster.telemetry.events import (
@@ -51,7 +51,7 @@ from cluster.telemetry.events import (
 )
 from cluster.telemetry.view import ClusterView
 
-SEATS_MAX = 16
+ATTACHED_CLIENTS_MAX = 16
 _NAME_CHARS_MAX = 40
 _PENDING_MAX = 20_000
 # This many links of a fault plan count as one more event. A plan that splits 50 nodes in half takes as much memory
@@ -124,10 +124,10 @@ def _periodic_kind(event: Event) -> tuple[str, ...] | None:
     return None
 
 
-class Seat:
+class AttachedClient:
     """One attached client: a dashboard, a script or an observer."""
 
-    def __init__(self, server: Seats, connection: ControlConnection, name: str, observer: bool) -> None:
+    def __init__(self, server: LabAttachServer, connection: ControlConnection, name: str, observer: bool) -> None:
         self._server = server
         self._connection = connection
         self.name = name
@@ -141,7 +141,7 @@ class Seat:
         self._turn_frames: list[bytes] = []
         self._turns_missed = 0
         self._has_set_breakpoints = False
-        self._inbox: deque[Ask | Goodbye | PauseEvents] = deque()
+        self._inbox: deque[SubmitCommand | Goodbye | PauseEvents] = deque()
         self._next_slice: asyncio.Handle | None = None
 
     def offer(self, event: Event) -> None:
@@ -155,7 +155,7 @@ class Seat:
             delay_s = _SLOW_BATCH_DELAY_S if isinstance(event, _DELAYABLE_EVENTS) else _BATCH_DELAY_S
             self._flush_by(self._flushed_at + delay_s)
 
-    def offer_turns(self, turns: Turns, frame: bytes) -> None:
+    def offer_turns(self, turns: TraceBatch, frame: bytes) -> None:
         """Queue a node's step report for a debugger. A busy client misses it; the next report carries the count."""
         if not self._wants_turns or self._events_paused:
             return
@@ -168,7 +168,7 @@ class Seat:
         self._turn_frames.append(frame)
         self._flush_by(self._flushed_at + _SLOW_BATCH_DELAY_S)
 
-    def offer_breakpoint_hit(self, caught: Caught) -> None:
+    def offer_breakpoint_hit(self, caught: BreakpointReached) -> None:
         if self._wants_turns and not self._events_paused:
             self._connection.send_message(caught)
 
@@ -200,23 +200,23 @@ class Seat:
             self._connection.write(b"".join(self._turn_frames))
             self._turn_frames.clear()
         while len(self._pending) and (force or not self._connection.busy):
-            for frame in heard_frames(self._pending.take(_BATCH_MAX)):
+            for frame in encode_event_frames(self._pending.take(_BATCH_MAX)):
                 self._connection.write(frame)
 
     # ---- ConnectionHandler --------------------------------------------------------------------------------------
 
     def received(self, message: ControlMessage) -> None:
-        if isinstance(message, HearTurns):
+        if isinstance(message, SubscribeTrace):
             self._wants_turns = True
             return
-        if isinstance(message, StopAt | GoOn) and not self.observer:
-            self._has_set_breakpoints |= isinstance(message, StopAt)
+        if isinstance(message, SetBreakpoints | ResumeNodes) and not self.observer:
+            self._has_set_breakpoints |= isinstance(message, SetBreakpoints)
             self._server.on_debug_request(message)
             return
-        if not isinstance(message, Ask | Goodbye | PauseEvents):
+        if not isinstance(message, SubmitCommand | Goodbye | PauseEvents):
             raise ProtocolError(f"unexpected {type(message).__name__} from an attached client")
         # The response repeats the command to every client and to the recording.
-        if isinstance(message, Ask) and len(message.text) > LINE_CHARS_MAX:
+        if isinstance(message, SubmitCommand) and len(message.text) > LINE_CHARS_MAX:
             raise ProtocolError(f"command too long: {len(message.text)} characters")
         if len(self._inbox) >= _COMMANDS_MAX:
             raise ProtocolError(f"more than {_COMMANDS_MAX} pending commands from {self.name}")
@@ -231,7 +231,7 @@ class Seat:
         self._next_slice = loop.call_soon(self._process_inbox)
         while self._inbox:
             message = self._inbox.popleft()
-            if isinstance(message, Ask):
+            if isinstance(message, SubmitCommand):
                 self._server.on_command(self.name, message.request, message.text, self.observer)
             elif isinstance(message, PauseEvents):
                 self.pause_events(message.rests, self._server.view)
@@ -255,7 +255,7 @@ class Seat:
         self._inbox.clear()
         self._cancel_next_slice()
         if self._has_set_breakpoints:  # otherwise the lab would freeze for a reason that no other client knows
-            self._server.on_debug_request(StopAt(()))
+            self._server.on_debug_request(SetBreakpoints(()))
         self._server.handle_disconnect(self)
 
     def close(self) -> None:
@@ -265,7 +265,7 @@ class Seat:
         self._connection.abort()
 
 
-class Seats(AttachServer[Seat]):
+class LabAttachServer(AttachServer[AttachedClient]):
     """The clients attached to a lab. They share the control socket, so `Collector` accepts their connections.
 
     Args:
@@ -280,9 +280,9 @@ class Seats(AttachServer[Seat]):
         event_hub: EventHub,
         on_command: CommandHandler,
         on_deserted: Callable[[bool], bool],
-        on_debug_request: Callable[[StopAt | GoOn], None],
+        on_debug_request: Callable[[SetBreakpoints | ResumeNodes], None],
     ) -> None:
-        super().__init__(SEATS_MAX)
+        super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
         self.on_command = on_command
         self._on_deserted = on_deserted
@@ -298,12 +298,12 @@ class Seats(AttachServer[Seat]):
         for client in self.clients:
             client.offer(event)
 
-    def forward_breakpoint_hit(self, caught: Caught) -> None:
+    def forward_breakpoint_hit(self, caught: BreakpointReached) -> None:
         """Notify the attached debuggers that a node has stopped at a breakpoint."""
         for client in self.clients:
             client.offer_breakpoint_hit(caught)
 
-    def forward_turns(self, turns: Turns, frame: bytes) -> None:
+    def forward_turns(self, turns: TraceBatch, frame: bytes) -> None:
         """Send a node's step report to the attached debuggers. `frame` is `turns`, already encoded."""
         for client in self.clients:
             client.offer_turns(turns, frame)
@@ -311,38 +311,38 @@ class Seats(AttachServer[Seat]):
     def greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
         """Attach a client under a unique name. Raise `ProtocolError` if the server is full."""
         if self.full:
-            raise ProtocolError(f"too many attached clients (maximum {SEATS_MAX})")
+            raise ProtocolError(f"too many attached clients (maximum {ATTACHED_CLIENTS_MAX})")
         name = self._unique_name("".join(filter(str.isprintable, hello.name[:_NAME_CHARS_MAX])) or "seat")
-        client = Seat(self, connection, name, hello.observer)
+        client = AttachedClient(self, connection, name, hello.observer)
         self.has_had_operator |= not hello.observer
         # Send the view first and attach before the next event, so that no event falls between the two.
         connection.send_message(Welcome(name, self.view))
         self.attach(client)
-        self._event_hub.tell(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
+        self._event_hub.emit(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
         return client
 
     def _unique_name(self, wanted: str) -> str:
         taken = {client.name for client in self.clients}
         if wanted not in taken:
             return wanted
-        return next(f"{wanted}{n}" for n in range(2, SEATS_MAX + 3) if f"{wanted}{n}" not in taken)
+        return next(f"{wanted}{n}" for n in range(2, ATTACHED_CLIENTS_MAX + 3) if f"{wanted}{n}" not in taken)
 
-    def handle_goodbye(self, client: Seat, end: bool) -> None:
+    def handle_goodbye(self, client: AttachedClient, end: bool) -> None:
         """Disconnect a departing client. If the lab ends as a result, keep the client until it has `LabClosed`."""
         if not self._record_departure(client, end):
             self.detach(client)
             client.close()
 
-    def handle_disconnect(self, client: Seat) -> None:
+    def handle_disconnect(self, client: AttachedClient) -> None:
         self._record_departure(client, end=False)
         self.detach(client)
 
-    def _record_departure(self, client: Seat, end: bool) -> bool:
+    def _record_departure(self, client: AttachedClient, end: bool) -> bool:
         """Report once that a client has left. Return whether the lab ends as a result."""
         if client.has_left or client not in self.clients:
             return False
         client.has_left = True
-        self._event_hub.tell(SeatChanged(now_us(), client.name, joined=False, observer=client.observer))
+        self._event_hub.emit(SeatChanged(now_us(), client.name, joined=False, observer=client.observer))
         if client.observer:
             return False
         if end or all(other.observer or other.has_left for other in self.clients):

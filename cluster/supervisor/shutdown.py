@@ -7,12 +7,12 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.clock.lab_clock import PARTS
+from cluster.clock.lab_clock import REAL_TIME_SPEED
 from cluster.clock.monotonic import now_us
-from cluster.processes.children import ZYGOTE_GONE, Children
+from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.seats import Seats
+from cluster.supervisor.seats import LabAttachServer
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
 _TERMINATE_WITHIN_S = 0.4
@@ -20,13 +20,15 @@ _ZYGOTE_S = 1.0
 _DISCONNECT_WITHIN_S = 0.5
 
 
-async def end_lab(lab: Lab, children: Children, collector: Collector, attach_server: Seats, why: str) -> bool:
+async def end_lab(
+    lab: Lab, children: ProcessOwner, collector: Collector, attach_server: LabAttachServer, why: str
+) -> bool:
     """Shut the lab down, send `LabClosed` to the attached clients, and return whether the shutdown was clean."""
     lab.begin_shutdown()
     lab.faults.clear(ENDED_WITH_LAB)
     if lab.leases.frozen:
-        lab.clock.run(PARTS, now_us())
-        lab.event_hub.tell(FreezeChanged(now_us(), False))
+        lab.clock.set_speed(REAL_TIME_SPEED, now_us())
+        lab.event_hub.emit(FreezeChanged(now_us(), False))
     names = (*lab.fleet.clients, *lab.fleet.nodes)
     for name in names:
         lab.fleet.terminate(name)
@@ -46,6 +48,6 @@ async def end_lab(lab: Lab, children: Children, collector: Collector, attach_ser
     if not collector.close():
         problems.append("the control socket was not removed")
     clean = not problems
-    lab.event_hub.tell(LabClosed(now_us(), clean, why if clean else f"{why}: {', '.join(problems)}"))
+    lab.event_hub.emit(LabClosed(now_us(), clean, why if clean else f"{why}: {', '.join(problems)}"))
     await attach_server.close(_DISCONNECT_WITHIN_S)
     return clean

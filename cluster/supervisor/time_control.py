@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId, Role
-from cluster.faults.leases import Leases
+from cluster.faults.leases import LeaseTable
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
@@ -22,8 +22,8 @@ class TimeControl:
 
     def __init__(
         self,
-        clock: LabClockSetter,
-        leases: Leases,
+        clock: LabClockWriter,
+        leases: LeaseTable,
         event_hub: EventHub,
         faults: FaultInjector,
         nodes: ConnectedNodes,
@@ -42,10 +42,10 @@ class TimeControl:
         """Stop the clock and then all processes, so that no process can observe the freeze afterwards."""
         self.freeze_at = ""
         at_us = now_us()
-        self._clock.run(0, at_us)
+        self._clock.set_speed(0, at_us)
         self._leases.freeze(at_us)
         self._faults.reconcile(because="freeze")
-        self._event_hub.tell(FreezeChanged(at_us, True))
+        self._event_hub.emit(FreezeChanged(at_us, True))
 
     def ensure_frozen(self) -> None:
         if not self._leases.frozen:
@@ -64,7 +64,7 @@ class TimeControl:
             self._faults.reconcile(because="thaw")
             self._nodes.continue_from_breakpoints(self._drop_at)
             self._drop_at = ()
-        self._event_hub.tell(FreezeChanged(now_us(), False, freeze_at))
+        self._event_hub.emit(FreezeChanged(now_us(), False, freeze_at))
 
     def resume_dropping(self, nodes: tuple[NodeId, ...]) -> None:
         """Resume, and make each of `nodes` drop the message at which its breakpoint stopped it."""
@@ -74,7 +74,7 @@ class TimeControl:
     def resume_clock(self) -> None:
         """Restart the clock and postpone the fault deadlines by the length of the freeze. Signal no process."""
         at_us = now_us()
-        self._clock.run(round(self._leases.pace * PARTS), at_us)
+        self._clock.set_speed(round(self._leases.pace * REAL_TIME_SPEED), at_us)
         for lease in self._leases.thaw(at_us):
             self._faults.announce(lease)
 
@@ -82,7 +82,7 @@ class TimeControl:
         """Change the speed of lab time for all processes at once. The new fault plan makes nodes reschedule timers."""
         at_us = now_us()
         if not self._leases.frozen:
-            self._clock.run(round(pace * PARTS), at_us)
+            self._clock.set_speed(round(pace * REAL_TIME_SPEED), at_us)
         for lease in self._leases.set_pace(pace, at_us):
             self._faults.announce(lease)
         self._faults.reconcile()

@@ -9,8 +9,8 @@ from cluster.core.types import SECOND, Micros
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.judges import Judges
-from cluster.telemetry.control import Counted
+from cluster.supervisor.judges import LiveCheckers
+from cluster.telemetry.control import AckedCountResult
 from cluster.telemetry.roster import leader_of
 
 LEADER_WITHIN_US: Micros = 30 * SECOND
@@ -30,7 +30,7 @@ class Workload:
         event_hub: EventHub,
         fleet: Fleet,
         clients: WorkloadClients,
-        checkers: Judges,
+        checkers: LiveCheckers,
         tasks: asyncio.TaskGroup,
     ) -> None:
         self.rate = rate
@@ -56,15 +56,17 @@ class Workload:
             self._verification = self._tasks.create_task(self._verify())
 
     async def _verify(self) -> None:
-        while not await self._event_hub.until(lambda view: not view.frozen, LEADER_WITHIN_US):
+        while not await self._event_hub.wait_until(lambda view: not view.frozen, LEADER_WITHIN_US):
             continue  # frozen clients cannot respond, so wait for as long as the freeze lasts
-        if not await self._event_hub.until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):
-            self._checkers.counted([], now_us(), "no leader was elected after the heal")
+        if not await self._event_hub.wait_until(lambda view: leader_of(view) is not None, LEADER_WITHIN_US):
+            self._checkers.report_acked_counts([], now_us(), "no leader was elected after the heal")
             return
         clients = dict(self._clients.connected)
         answers = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
-        counts = {name: answer for name, answer in zip(clients, answers, strict=True) if isinstance(answer, Counted)}
-        self._checkers.counted([*counts.values()], now_us(), self._describe_missing_clients({*counts}))
+        counts = {
+            name: answer for name, answer in zip(clients, answers, strict=True) if isinstance(answer, AckedCountResult)
+        }
+        self._checkers.report_acked_counts([*counts.values()], now_us(), self._describe_missing_clients({*counts}))
 
     def _describe_missing_clients(self, responded: set[str]) -> str:
         """Explain why the verification is incomplete. Return "" if all clients responded."""

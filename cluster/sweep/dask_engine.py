@@ -21,19 +21,19 @@ from typing import TYPE_CHECKING
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.runtime import extras
 from cluster.sim.run import Outcome
-from cluster.sweep.seeds import Chunk, Engine, in_order, play
+from cluster.sweep.seeds import Chunk, Engine, map_in_order, run_chunk
 
 if TYPE_CHECKING:
     from distributed import Client, Future
 
 SCHEME = "dask://"
 # Timeout for the scheduler to respond, and for the first worker to join.
-PATIENCE_S = 15.0
+CONNECT_TIMEOUT_S = 15.0
 # While a chunk is pending, check at this interval that the scheduler still has workers.
-LONELY_S = 15.0
+WORKER_CHECK_INTERVAL_S = 15.0
 
 
-def machines(address: str) -> Engine:
+def cluster_engine(address: str) -> Engine:
     """Return an engine that runs seeds on the workers of the scheduler at `dask://HOST:PORT`.
 
     Raises `UsageError` for any other address. The engine raises `EnvironmentFailed` if the package, the scheduler or
@@ -45,7 +45,7 @@ def machines(address: str) -> Engine:
 
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
         with _scheduler_client(f"tcp://{host}:{port}") as client:
-            yield from in_order(chunks, partial(_SubmittedChunk, client), partial(_worker_thread_count, client))
+            yield from map_in_order(chunks, partial(_SubmittedChunk, client), partial(_worker_thread_count, client))
 
     return engine
 
@@ -56,12 +56,12 @@ class _SubmittedChunk:
     def __init__(self, client: Client, chunk: Chunk) -> None:
         self._client = client
         # `pure=False` prevents the reuse of another sweep's results, which may come from another faultline version.
-        self._future: Future[list[Outcome]] = client.submit(play, chunk, pure=False)
+        self._future: Future[list[Outcome]] = client.submit(run_chunk, chunk, pure=False)
 
     def result(self) -> list[Outcome]:
         while True:
             try:
-                outcomes: list[Outcome] = self._future.result(timeout=LONELY_S)
+                outcomes: list[Outcome] = self._future.result(timeout=WORKER_CHECK_INTERVAL_S)
             except TimeoutError as error:
                 if not self._client.nthreads():
                     raise EnvironmentFailed(
@@ -84,12 +84,12 @@ def _scheduler_client(address: str) -> Iterator[Client]:
         from distributed import Client, KilledWorker
     except ImportError as error:
         raise EnvironmentFailed(
-            f"{SCHEME} needs distributed from the 'sweep' extra ({error}): {extras.remedy('sweep', 'distributed')}"
+            f"{SCHEME} needs distributed from the 'sweep' extra ({error}): {extras.install_command('sweep', 'distributed')}"
         ) from error
     try:
         _require_same_version(address)
-        with Client(address, timeout=PATIENCE_S, set_as_default=False) as client:
-            client.wait_for_workers(1, timeout=PATIENCE_S)
+        with Client(address, timeout=CONNECT_TIMEOUT_S, set_as_default=False) as client:
+            client.wait_for_workers(1, timeout=CONNECT_TIMEOUT_S)
             yield client
     except (ImportError, RuntimeError) as error:
         if isinstance(error, RuntimeError) and "deserialization" not in str(error):
@@ -117,9 +117,9 @@ async def _fetch_scheduler_version(address: str) -> str:
     """Request the scheduler's version with a plain RPC, because a mismatched `Client` can fail while it registers."""
     from distributed import rpc
 
-    async with rpc(address, timeout=PATIENCE_S) as scheduler:
+    async with rpc(address, timeout=CONNECT_TIMEOUT_S) as scheduler:
         try:
-            versions = await asyncio.wait_for(scheduler.versions(), PATIENCE_S)
+            versions = await asyncio.wait_for(scheduler.versions(), CONNECT_TIMEOUT_S)
         except TimeoutError:
-            raise TimeoutError(f"no response within {PATIENCE_S:g} s") from None
+            raise TimeoutError(f"no response within {CONNECT_TIMEOUT_S:g} s") from None
     return str(versions["packages"]["distributed"])

@@ -28,19 +28,19 @@ import msgspec
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
-from cluster.sim.exercised import Exercised
+from cluster.sim.exercised import RunCounters
 from cluster.sim.run import Outcome, run_whole_script
-from cluster.sim.setup import Setup, policy_of, surroundings_of
+from cluster.sim.setup import Setup, build_policy, sample_environment
 from cluster.sim.shrink import RUNS_MAX, shrink
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 
 # Seeds per task: enough to amortize the handoff, and few enough for steady progress reports.
-CHUNK = 4
+SEEDS_PER_CHUNK = 4
 _CHUNKS_AHEAD_PER_WORKER = 4
 # The number of failing seeds to keep. More would only be repetitive.
 FAILURES_MAX = 100
-REFUSED_MAX = 20
+REJECTED_LINES_MAX = 20
 # Shrinking costs hundreds of runs, so only the first failures of each checker are shrunk.
 SHRUNK_PER_MONITOR = 1
 
@@ -68,7 +68,7 @@ class Totals(msgspec.Struct):
     wall_s: float = 0.0
     violating: int = 0
     unjudged: int = 0
-    exercised: Exercised = msgspec.field(default_factory=Exercised)
+    exercised: RunCounters = msgspec.field(default_factory=RunCounters)
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
     interrupted: bool = False
@@ -114,18 +114,18 @@ class Totals(msgspec.Struct):
             total.merge(result)
 
 
-def play(chunk: Chunk) -> list[Outcome]:
+def run_chunk(chunk: Chunk) -> list[Outcome]:
     """Run the seeds of one chunk sequentially. This is the task that workers execute."""
     template, first, last = chunk
     return [run_whole_script(msgspec.structs.replace(template, seed=seed)) for seed in range(first, last + 1)]
 
 
-def in_turn(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
+def serial_engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
     """Run all chunks in this process. This is the default engine."""
-    return map(play, chunks)
+    return map(run_chunk, chunks)
 
 
-def processes(jobs: int) -> Engine:
+def process_pool_engine(jobs: int) -> Engine:
     """Return an engine that uses a pool of `jobs` local processes."""
 
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
@@ -134,7 +134,7 @@ def processes(jobs: int) -> Engine:
         others = set(multiprocessing.active_children())
         with ProcessPoolExecutor(jobs, context, _initialize_worker) as pool:
             try:
-                yield from in_order(chunks, lambda chunk: pool.submit(play, chunk), lambda: jobs)
+                yield from map_in_order(chunks, lambda chunk: pool.submit(run_chunk, chunk), lambda: jobs)
             except (KeyboardInterrupt, GeneratorExit):
                 # Terminate the workers. Waiting for them could itself be interrupted, which would leave them running.
                 pool.shutdown(wait=False, cancel_futures=True)
@@ -167,7 +167,7 @@ class PendingChunk(Protocol):
     def result(self) -> list[Outcome]: ...
 
 
-def in_order(
+def map_in_order(
     chunks: Iterator[Chunk], give: Callable[[Chunk], PendingChunk], players: Callable[[], int]
 ) -> Iterator[list[Outcome]]:
     """Submit chunks with `give`, a few ahead per worker, and yield their outcomes in submission order."""
@@ -184,7 +184,7 @@ def sweep(
     template: Setup,
     first: int,
     last: int,
-    engine: Engine = in_turn,
+    engine: Engine = serial_engine,
     *,
     stop_after: int = 0,
     shrink_runs: int = RUNS_MAX,
@@ -228,8 +228,8 @@ def sweep(
 
 
 def _chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
-    for start in range(first, last + 1, CHUNK):
-        yield template, start, min(start + CHUNK - 1, last)
+    for start in range(first, last + 1, SEEDS_PER_CHUNK):
+        yield template, start, min(start + SEEDS_PER_CHUNK - 1, last)
 
 
 def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
@@ -246,11 +246,14 @@ def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
         totals.interrupted = True
 
 
-def document(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
+def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
     """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
     done = totals.exercised
     wall_s = max(totals.wall_s, 1e-9)
-    omitted = {"violations": totals.violating - len(totals.failures), "refused": len(totals.refused) - REFUSED_MAX}
+    omitted = {
+        "violations": totals.violating - len(totals.failures),
+        "refused": len(totals.refused) - REJECTED_LINES_MAX,
+    }
     return {
         "verdict": totals.verdict,
         "interrupted": totals.interrupted,
@@ -266,7 +269,7 @@ def document(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
         "violating_seeds": totals.violating,
         "violations": [_violation(failure, repros) for failure in totals.failures],
         "exercised": msgspec.structs.asdict(done),
-        "refused": dict(totals.refused.most_common(REFUSED_MAX)),
+        "refused": dict(totals.refused.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.lines],
         "totals": {"violations": totals.violating, "refused": len(totals.refused)},
         "truncated": {name: count for name, count in omitted.items() if count > 0},
@@ -296,8 +299,8 @@ def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
 
 def _conditions(setup: Setup) -> dict[str, object]:
     """Return the conditions that the seed sampled for its network, disks, clients and faults."""
-    sampled = surroundings_of(setup)
-    raft = policy_of(setup, sampled).raft
+    sampled = sample_environment(setup)
+    raft = build_policy(setup, sampled).raft
     return {
         "calm": setup.calm,
         "latency_us": sampled.latency_us,

@@ -10,7 +10,7 @@ Key = TypeVar("Key")
 Value = TypeVar("Value")
 
 
-def kept(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
+def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
     """Evict one line from an overfull log: the oldest non-landmark in the older half, or else the oldest line."""
     if len(log) <= LOG_LINES_MAX:
         return log
@@ -18,7 +18,7 @@ def kept(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
     return log[:evicted] + log[evicted + 1 :]
 
 
-def shortened(text: str) -> str:
+def truncate_line(text: str) -> str:
     """Truncate the text to `LINE_CHARS_MAX` characters, ending with an ellipsis."""
     return text if len(text) <= LINE_CHARS_MAX else f"{text[: LINE_CHARS_MAX - 1]}…"
 

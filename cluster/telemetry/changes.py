@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 
-class Fields:
+class FieldTracker:
     """The last reported fields of one node. `raw` has times on the node's clock; `shown` has them without skew."""
 
     __slots__ = ("raw", "shown")
@@ -37,7 +37,7 @@ class Fields:
         return tuple(changes)
 
 
-def fields_of(replica: Replica) -> tuple[Value, ...]:
+def read_fields(replica: Replica) -> tuple[Value, ...]:
     """Return the replica's values in the order of `FIELDS`, with times on the node's own clock."""
     if replica.raft is None:
         return (replica.role.value, *NEW_NODE[1:])
@@ -52,8 +52,8 @@ def fields_of(replica: Replica) -> tuple[Value, ...]:
         replica.store.applied,
         log.last_index,
         log.last_term,
-        raft.mailbox.durable_index,
+        raft.storage.durable_index,
         raft.election_due_us,
-        raft.leader_heard_us,
+        raft.leader_contact_us,
         log.first_index,
     )

@@ -25,7 +25,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold
 from cluster.telemetry.leader_terms import was_paused
 from cluster.telemetry.standstill import lab_us
-from cluster.telemetry.times import seconds
+from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 
 _CHAPTER_EVENTS: Final = frozenset(
@@ -51,7 +51,7 @@ _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.FreezeChanged)
 # Within this time, a killed process is reaped and a partition is in effect.
 _SEEN_AFTER_US: Micros = SECOND // 10
 _EFFECTS = (e.PlanChanged, e.ProcessChanged)
-SAID_MAX = 6
+DESCRIPTIONS_MAX = 6
 _DISK = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
 _VIOLATED = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
 
@@ -93,12 +93,12 @@ class Outline(msgspec.Struct, frozen=True, eq=False):
     led: tuple[LeaderSpan, ...] = ()
     calm: bool = False
 
-    def at(self, told: int) -> int:
+    def chapter_at(self, told: int) -> int:
         """Return the 1-based chapter number after `told` events, or 0 before the first chapter."""
         return bisect_right(self.chapters, told, key=lambda chapter: chapter.told)
 
 
-class Hits(msgspec.Struct, frozen=True):
+class SearchMatches(msgspec.Struct, frozen=True):
     """Search matches: their times since the start of the lab, and their count. `whole`: the search is complete."""
 
     at_us: tuple[Micros, ...] = ()
@@ -113,7 +113,7 @@ class Position(msgspec.Struct, frozen=True):
     length_us: Micros
     chapter: int
     outline: Outline
-    hits: Hits | None = None
+    hits: SearchMatches | None = None
 
 
 class ChapterEventFilter:
@@ -130,7 +130,7 @@ class ChapterEventFilter:
         return event.state != before
 
 
-def outline(events: Iterable[tuple[int, e.Event]]) -> Outline:
+def build_outline(events: Iterable[tuple[int, e.Event]]) -> Outline:
     """Build the outline from the events that `ChapterEventFilter` selected, each paired with its 0-based index."""
     builder = _OutlineBuilder()
     for number, event in events:
@@ -168,7 +168,11 @@ class _OutlineBuilder:
     def feed(self, number: int, event: e.Event) -> None:
         before = self._view
         self._view = fold(self._view, event)
-        at_us = max(self._view.heard_us, event.changed_us) if isinstance(event, e.FaultBegan) else self._view.heard_us
+        at_us = (
+            max(self._view.latest_event_us, event.changed_us)
+            if isinstance(event, e.FaultBegan)
+            else self._view.latest_event_us
+        )
         followed = isinstance(event, e.RoleTaken) and event.role == "leader"
         self._note_lost_leader(
             at_us, followed=followed and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US
@@ -188,7 +192,7 @@ class _OutlineBuilder:
 
     def finish(self) -> Outline:
         if not self._view.closed:
-            self._note_lost_leader(self._view.heard_us + QUIET_US)
+            self._note_lost_leader(self._view.latest_event_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
         led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._led)
         return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_calm)
@@ -212,7 +216,7 @@ class _OutlineBuilder:
             chapter.cause_us = 0
         elif not chapter.cause_us:
             chapter.cause_us = at_us
-        if len(chapter.said) < SAID_MAX:
+        if len(chapter.said) < DESCRIPTIONS_MAX:
             chapter.said.append(said)
         else:
             chapter.more += 1
@@ -257,7 +261,7 @@ class _OutlineBuilder:
         since_us = self._led[-1].at_us if leaderless else self._open_chapters[-1].cause_us
         if not since_us or (not leaderless and at_us - self._open_chapters[-1].last_us >= QUIET_US):
             return ""
-        delay = seconds(lab_us(self._view, at_us) - lab_us(self._view, since_us))
+        delay = format_duration(lab_us(self._view, at_us) - lab_us(self._view, since_us))
         return f" after {delay}{' without a leader' if leaderless else ''}"
 
     def _two_leaders_text(self, before: ClusterView) -> str:
@@ -271,7 +275,7 @@ class _OutlineBuilder:
         if was_paused(self._view, old.node, new.began_us):
             return f"{old.node} steps down after its pause"
         overlap_us = lab_us(self._view, old.resigned_us) - lab_us(self._view, new.began_us)
-        return f"{old.node} and {new.node} both act as leader for {seconds(overlap_us)}"
+        return f"{old.node} and {new.node} both act as leader for {format_duration(overlap_us)}"
 
 
 # ---- event descriptions ("" if the event is not noteworthy) ---------------------------------------------------------
@@ -345,7 +349,7 @@ def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.Co
 
 def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
     return (
-        f"lab resumes after a freeze of {seconds(event.at_us - before.now_us)}"
+        f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
         if before.frozen and not view.frozen
         else ""
     )

@@ -128,13 +128,13 @@ class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
     raft: RaftPolicy
 
 
-class RecordTurns(msgspec.Struct, frozen=True, array_like=True, tag="record"):
+class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
     """Turns the tracing of turns and lost messages on or off."""
 
     on: bool
 
 
-class StopAt(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
+class SetBreakpoints(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
     """Replaces the breakpoints. The whole lab freezes when any node hits one; an empty `at` clears them.
 
     The newest `version` wins. Attached clients send this message too, without a version.
@@ -144,7 +144,7 @@ class StopAt(msgspec.Struct, frozen=True, array_like=True, tag="stop-at"):
     version: int = 0
 
 
-class GoOn(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
+class ResumeNodes(msgspec.Struct, frozen=True, array_like=True, tag="go-on"):
     """Resumes the nodes stopped at a breakpoint. Those in `lose` drop the message that they were about to handle.
 
     Attached clients send this message too.
@@ -175,7 +175,7 @@ class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
     events: tuple[NodeEvent, ...]
 
 
-class Turns(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
+class TraceBatch(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
     """A node's trace records, which are recorded and forwarded to subscribed clients.
 
     `body` comes from `turn_reports.encode_turn_reports`. `missed` counts earlier records dropped for lack of space.
@@ -186,7 +186,7 @@ class Turns(msgspec.Struct, frozen=True, array_like=True, tag="turns"):
     missed: int = 0
 
 
-class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
+class BreakpointReached(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
     """`node` has stopped at a breakpoint: before handling `message` from `sender`, or after a watched action.
 
     Also forwarded to clients that subscribe to the trace.
@@ -198,7 +198,7 @@ class Caught(msgspec.Struct, frozen=True, array_like=True, tag="caught"):
     message: RaftMessage | GossipMessage | None = None
 
 
-class Obeyed(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
+class OrderResult(msgspec.Struct, frozen=True, array_like=True, tag="obeyed"):
     """The response to a `NodeOrder`. `refused` is the rejection reason or ""; `passing` marks it as temporary."""
 
     request: int
@@ -221,7 +221,7 @@ class CountAcked(msgspec.Struct, frozen=True, array_like=True, tag="count"):
     request: int
 
 
-class Counted(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
+class AckedCountResult(msgspec.Struct, frozen=True, array_like=True, tag="counted"):
     """The response to `CountAcked`. If not `complete`, the cluster could not be read and `lost` is meaningless."""
 
     request: int
@@ -246,7 +246,7 @@ class RunOnce(msgspec.Struct, frozen=True, array_like=True, tag="once"):
     within_us: Micros = 4_000_000
 
 
-class RanOnce(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
+class RunOnceResult(msgspec.Struct, frozen=True, array_like=True, tag="ran"):
     """The response to `RunOnce`."""
 
     request: int
@@ -296,7 +296,7 @@ class History(msgspec.Struct, frozen=True, array_like=True, tag="hist"):
 # ---- attached client <-> supervisor ---------------------------------------------------------------------------------
 
 
-class Ask(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
+class SubmitCommand(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
     """Submits one operator command."""
 
     request: int
@@ -310,7 +310,7 @@ class Welcome(msgspec.Struct, frozen=True, array_like=True, tag="welcome"):
     view: ClusterView
 
 
-class Heard(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
+class EventBatch(msgspec.Struct, frozen=True, array_like=True, tag="heard"):
     """A batch of events for an attached client."""
 
     events: tuple[Event, ...]
@@ -322,7 +322,7 @@ class PauseEvents(msgspec.Struct, frozen=True, array_like=True, tag="rest"):
     rests: bool
 
 
-class HearTurns(msgspec.Struct, frozen=True, array_like=True, tag="listen"):
+class SubscribeTrace(msgspec.Struct, frozen=True, array_like=True, tag="listen"):
     """Subscribes an attached client to the trace."""
 
 
@@ -336,25 +336,25 @@ ControlMessage = (
     Hello
     | SetPlan
     | SetPolicy
-    | RecordTurns
-    | StopAt
-    | GoOn
+    | SetTracing
+    | SetBreakpoints
+    | ResumeNodes
     | NodeOrder
     | MembersChanged
     | Batch
-    | Turns
-    | Caught
-    | Obeyed
+    | TraceBatch
+    | BreakpointReached
+    | OrderResult
     | SetRate
     | CountAcked
-    | Counted
+    | AckedCountResult
     | RunOnce
-    | RanOnce
+    | RunOnceResult
     | History
-    | Ask
+    | SubmitCommand
     | Welcome
-    | Heard
+    | EventBatch
     | PauseEvents
-    | HearTurns
+    | SubscribeTrace
     | Goodbye
 )

@@ -18,16 +18,16 @@ from cluster.core.raft.descriptions import summarize_rejection
 from cluster.core.raft.membership import Membership
 from cluster.core.types import NodeId, Role
 from cluster.telemetry import events as e
-from cluster.telemetry.bounded import keep_newest, kept, shortened
+from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, resign
-from cluster.telemetry.presence import seat_changed
+from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
-from cluster.telemetry.sides import sides_changed
-from cluster.telemetry.standstill import freeze_changed, pauses_changed, process_state, with_clock_pace
-from cluster.telemetry.times import readable, seconds
-from cluster.telemetry.verdicts import judge
+from cluster.telemetry.sides import apply_sides
+from cluster.telemetry.standstill import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
+from cluster.telemetry.times import format_duration, humanize_durations
+from cluster.telemetry.verdicts import classify_verdict
 from cluster.telemetry.view import (
     EXITS_MAX,
     FAULTS_MAX,
@@ -85,10 +85,12 @@ def _add_log_line(
     public_text: str = "",
     node_text: str = "",
 ) -> ClusterView:
-    public_text = public_text and shortened(readable(public_text))
-    node_text = node_text and shortened(readable(node_text))
-    line = LogLine(at_us, node, kind, shortened(readable(text)), fault, subject, pid, public_text, node_text)
-    return replace(view, log=kept((*view.log, line)), log_total=view.log_total + 1)
+    public_text = public_text and truncate_line(humanize_durations(public_text))
+    node_text = node_text and truncate_line(humanize_durations(node_text))
+    line = LogLine(
+        at_us, node, kind, truncate_line(humanize_durations(text)), fault, subject, pid, public_text, node_text
+    )
+    return replace(view, log=trim_log((*view.log, line)), log_total=view.log_total + 1)
 
 
 # ---- the lab and its processes ------------------------------------------------------------------------------------
@@ -139,7 +141,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
             end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
             event.node,
             event.at_us,
-            readable(event.why),
+            humanize_durations(event.why),
         )
     return _add_log_line(view, event.at_us, event.node, _PROCESS_TAGS[state], event.why, pid=event.pid or known.pid)
 
@@ -189,7 +191,7 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
         event.at_us,
-        readable(event.why),
+        humanize_durations(event.why),
     )
     if after is view:
         return view
@@ -270,7 +272,7 @@ def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
 
 
 def _disk_stalled(view: ClusterView, event: e.DiskStalled) -> ClusterView:
-    text = f"steps down: disk stalled for {seconds(event.since_us)}"
+    text = f"steps down: disk stalled for {format_duration(event.since_us)}"
     return _add_log_line(view, event.at_us, event.node, "STALL", text)
 
 
@@ -283,11 +285,11 @@ def _evidence_only(view: ClusterView, event: e.Event) -> ClusterView:
 
 
 def _verdict(view: ClusterView, event: e.Verdict) -> ClusterView:
-    verdict = judge(view, event)
+    verdict = classify_verdict(view, event)
     view = replace(view, verdicts=(*view.verdicts, verdict)[-VERDICTS_MAX:])
     phi = "φ ≥ 99.9" if event.phi_tenths >= 999 else f"φ {event.phi_tenths / 10:.1f}"
     if event.convicted:
-        text = f"{event.subject}, silent for {seconds(event.silence_us)}, {phi}"
+        text = f"{event.subject}, silent for {format_duration(event.silence_us)}, {phi}"
         outcome = "correct" if verdict.truth == "true" else "false positive"
         return _add_log_line(
             view, event.at_us, event.node, "SUSPECT", f"{text} ({outcome})", subject=event.subject, node_text=text
@@ -312,7 +314,9 @@ def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
 
 def _clock_gap(view: ClusterView, event: e.ClockGap) -> ClusterView:
     view = _replace_node(view, event.node, frozen_us=event.gap_us)
-    return _add_log_line(view, event.at_us, event.node, "GAP", f"detected a local pause of {seconds(event.gap_us)}")
+    return _add_log_line(
+        view, event.at_us, event.node, "GAP", f"detected a local pause of {format_duration(event.gap_us)}"
+    )
 
 
 def _telemetry_lost(view: ClusterView, event: e.TelemetryLost) -> ClusterView:
@@ -335,7 +339,7 @@ def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
     again = event.id in view.faults
     view = replace(view, faults=keep_newest({**view.faults, event.id: FaultView(fault=event)}, FAULTS_MAX))
     if event.kind == "pause":
-        view = pauses_changed(view, event.targets, event.at_us)
+        view = apply_pause_change(view, event.targets, event.at_us)
     if again:
         return view
     view = replace(view, faults_total=view.faults_total + 1)
@@ -353,7 +357,7 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     left = {number: fault for number, fault in view.faults.items() if number != event.id}
     view = replace(view, faults=left, past_faults=(*view.past_faults, past)[-PAST_FAULTS_MAX:])
     if ended.fault.kind == "pause":
-        view = pauses_changed(view, ended.fault.targets, event.at_us)
+        view = apply_pause_change(view, ended.fault.targets, event.at_us)
     residue = f" ({event.residue})" if event.residue else ""
     text = f"{display_command(ended.fault.text)}  #{event.id} {event.why}{residue}"
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
@@ -361,7 +365,7 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
 
 def _plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
-    return sides_changed(replace(view, plan=event.plan), event.sides)
+    return apply_sides(replace(view, plan=event.plan), event.sides)
 
 
 def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
@@ -399,10 +403,10 @@ def _acked_counted(view: ClusterView, event: e.AckedCounted) -> ClusterView:
 
 def _freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     """Log a freeze only when it ends, so that the log's last line shows the last event during it."""
-    after = freeze_changed(view, event)
+    after = apply_freeze_change(view, event)
     if after.frozen or not view.frozen:
         return after
-    return _add_log_line(after, event.at_us, "", "STANDS", f"lab was frozen for {seconds(view.stood_us)}")
+    return _add_log_line(after, event.at_us, "", "STANDS", f"lab was frozen for {format_duration(view.stood_us)}")
 
 
 def _heartbeat(view: ClusterView, event: e.Heartbeat) -> ClusterView:
@@ -442,7 +446,7 @@ RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.FaultEnded: _fault_ended,
     e.PlanChanged: _plan_changed,
     e.CommandDone: _command_done,
-    e.SeatChanged: seat_changed,
+    e.SeatChanged: apply_client_change,
     e.LabKept: lambda view, event: replace(view, kept=True),
     e.OpsCounted: _ops_counted,
     e.LightChanged: _light_changed,

@@ -26,7 +26,7 @@ def client_of(process: int) -> str:
     return f"c{process // _PROCESSES_PER_LIFE % _CLIENTS_MAX}"
 
 
-def asked(operation: Operation) -> Value:
+def invocation_value(operation: Operation) -> Value:
     """Return the `value` of the operation's invocation record."""
     if isinstance(operation, Put):
         return (operation.value,)
@@ -35,11 +35,11 @@ def asked(operation: Operation) -> Value:
     return ()
 
 
-def outcome(operation: Operation, reply: Reply) -> tuple[str, Value, str]:
+def completion_fields(operation: Operation, reply: Reply) -> tuple[str, Value, str]:
     """Return the `(kind, value, error)` of the operation's completion record."""
     if isinstance(operation, Get):
         return ("ok", (reply.value,), "") if reply.outcome == "ok" else ("fail", (), reply.error or reply.outcome)
-    wanted = asked(operation)
+    wanted = invocation_value(operation)
     if reply.outcome == "ok":
         if isinstance(operation, Cas) and not reply.swapped:
             return "fail", wanted, NOT_SWAPPED

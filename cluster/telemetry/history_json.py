@@ -13,7 +13,7 @@ from cluster.telemetry.control import RESET, HistoryLine
 _NEMESIS = "nemesis"  # Jepsen's process name for non-client actions
 
 
-def record(line: HistoryLine) -> dict[str, Any]:
+def to_json_record(line: HistoryLine) -> dict[str, Any]:
     """Return the JSON fields of a line. There is no index: lines arrive in any order, and `time` orders them."""
     value: Any = list(line.value)
     if line.f != "cas":

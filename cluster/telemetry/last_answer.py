@@ -26,7 +26,7 @@ Rest = ParamSpec("Rest")
 Found = TypeVar("Found")
 
 
-def keeps_last_answer(function: Callable[[Argument], Found]) -> Callable[[Argument], Found]:
+def memoize_last(function: Callable[[Argument], Found]) -> Callable[[Argument], Found]:
     """Cache the result for as long as the function is called with the same object."""
     cache: list[tuple[Argument, Found]] = []
 
@@ -38,7 +38,7 @@ def keeps_last_answer(function: Callable[[Argument], Found]) -> Callable[[Argume
     return wraps(function)(wrapper)
 
 
-def keeps_last_answer_per_node(
+def memoize_last_per_node(
     function: Callable[Concatenate[Report, Rest], Found],
 ) -> Callable[Concatenate[Report, Rest], Found]:
     """Cache one result per node while its report is the same object and the other positional arguments are equal."""

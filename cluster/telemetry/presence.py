@@ -8,7 +8,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.view import SEATS_MAX, ClusterView
 
 
-def seat_changed(view: ClusterView, event: e.SeatChanged) -> ClusterView:
+def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
     """Return the view after a client attached or detached."""
     seats, operators = (tuple(seat for seat in known if seat != event.seat) for known in (view.seats, view.operators))
     if event.joined:
@@ -17,6 +17,6 @@ def seat_changed(view: ClusterView, event: e.SeatChanged) -> ClusterView:
     return replace(view, seats=seats, operators=operators)
 
 
-def ends_when_seat_leaves(view: ClusterView, seat: str) -> bool:
+def stops_on_detach(view: ClusterView, seat: str) -> bool:
     """Return whether the lab stops when this operator detaches."""
     return not (view.closed or view.kept) and set(view.operators) <= {seat}

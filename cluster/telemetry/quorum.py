@@ -13,7 +13,7 @@ import msgspec
 from cluster.commands.roster import Pair, reachable_both_ways
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import keeps_last_answer
+from cluster.telemetry.last_answer import memoize_last
 from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, NodeView
 
@@ -26,7 +26,7 @@ _DISK_STUCK_US: Micros = 1_000 * MS
 _COMMIT_STALLED_US: Micros = 1_000 * MS  # and at least four heartbeats
 
 
-class Quorum(msgspec.Struct, frozen=True):
+class QuorumStatus(msgspec.Struct, frozen=True):
     """The write availability of one side.
 
     Attributes:
@@ -42,27 +42,29 @@ class Quorum(msgspec.Struct, frozen=True):
     why: str = ""
 
 
-@keeps_last_answer
-def quorums(view: ClusterView) -> tuple[Quorum, ...]:
+@memoize_last
+def quorum_statuses(view: ClusterView) -> tuple[QuorumStatus, ...]:
     """Return the status of each side. Without a partition there is one side."""
-    cuts = cut_links(view)
+    cuts = blocked_links(view)
     return tuple(_quorum_of_side(view, cuts, frozenset(side)) for side in view.sides or (tuple(view.nodes),))
 
 
-def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[NodeId]) -> Quorum:
-    needed = quorum_of(view)
-    there = [voter for voter in voters_of(view) if voter in side and running(view.nodes[voter])]
+def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[NodeId]) -> QuorumStatus:
+    needed = quorum_size(view)
+    there = [voter for voter in voters_of(view) if voter in side and is_running(view.nodes[voter])]
     together = _largest_connected_group(there, cuts)
     if len(together) < needed:
-        return Quorum(NO_QUORUM, len(together))
+        return QuorumStatus(NO_QUORUM, len(together))
     leader = _leader_among(view, side)
     answering = reachable_both_ways(leader.node, there, cuts) if leader is not None else []
     if leader is None or len(answering) < needed:
-        return Quorum(NO_LEADER, sum(can_store(view, voter) for voter in together))  # a vote counts once it is on disk
+        return QuorumStatus(
+            NO_LEADER, sum(can_store(view, voter) for voter in together)
+        )  # a vote counts once it is on disk
     storing = [voter for voter in answering if can_store(view, voter)]
     if len(storing) < needed:
         stuck = len(answering) - len(storing)
-        return Quorum(
+        return QuorumStatus(
             NO_WRITES,
             len(storing),
             leader.node,
@@ -71,8 +73,8 @@ def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[No
     since_us = view.waiting.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
-        return Quorum(NO_WRITES, len(storing), leader.node, f"nothing committed for {waited_us // SECOND} s")
-    return Quorum(QUORUM, len(storing), leader.node)
+        return QuorumStatus(NO_WRITES, len(storing), leader.node, f"nothing committed for {waited_us // SECOND} s")
+    return QuorumStatus(QUORUM, len(storing), leader.node)
 
 
 def _largest_connected_group(voters: list[NodeId], cuts: dict[Pair, int]) -> list[NodeId]:
@@ -86,7 +88,7 @@ def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | Non
     leading = [
         state
         for name in side
-        if running(node := view.nodes[name]) and (state := node.state) is not None and state.role == "leader"
+        if is_running(node := view.nodes[name]) and (state := node.state) is not None and state.role == "leader"
     ]
     return max(leading, key=lambda state: state.term, default=None)
 
@@ -94,16 +96,16 @@ def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | Non
 def can_store(view: ClusterView, node: NodeId) -> bool:
     """Return whether the node's disk is neither faulted nor stalled."""
     state = view.nodes[node].state
-    return node not in unable_to_store(view) and (state is None or state.disk_busy_us < _DISK_STUCK_US)
+    return node not in faulty_disks(view) and (state is None or state.disk_busy_us < _DISK_STUCK_US)
 
 
-def unable_to_store(view: ClusterView) -> dict[NodeId, str]:
+def faulty_disks(view: ClusterView) -> dict[NodeId, str]:
     """Return the mode, "hang" or "fail", of each node with such a disk fault."""
     return {fault.node: fault.disk for fault in view.plan.nodes if fault.disk in ("hang", "fail")}
 
 
 def _disk_fault_verb(view: ClusterView, nodes: list[NodeId]) -> str:
-    modes = {mode for node, mode in unable_to_store(view).items() if node in nodes}
+    modes = {mode for node, mode in faulty_disks(view).items() if node in nodes}
     return "fail" if modes == {"fail"} else "hang"
 
 
@@ -111,17 +113,17 @@ def voters_of(view: ClusterView) -> tuple[NodeId, ...]:
     return view.lab.voters if view.lab else ()
 
 
-def quorum_of(view: ClusterView) -> int:
+def quorum_size(view: ClusterView) -> int:
     """Return the size of a majority of all voters, reachable or not."""
     return len(voters_of(view)) // 2 + 1
 
 
-def running(node: NodeView) -> bool:
+def is_running(node: NodeView) -> bool:
     return node.process == "up"
 
 
-@keeps_last_answer
-def present_leader(view: ClusterView) -> NodeState | None:
+@memoize_last
+def current_leader(view: ClusterView) -> NodeState | None:
     """Return the last state of the highest-term leader that is running or paused."""
     leading = [
         node.state
@@ -141,16 +143,16 @@ def leader_of_side(view: ClusterView, side: int) -> NodeState | None:
     return max(leading, key=lambda state: state.term, default=None)
 
 
-def cut_links(view: ClusterView) -> dict[Pair, int]:
+def blocked_links(view: ClusterView) -> dict[Pair, int]:
     """Map each blocked `(source, target)` link to the ID of its fault."""
     return {(link.source, link.target): link.lease for link in view.plan.links if link.cut}
 
 
-def reach(view: ClusterView, cuts: dict[Pair, int], node: NodeId) -> list[NodeId]:
+def reachable_voters(view: ClusterView, cuts: dict[Pair, int], node: NodeId) -> list[NodeId]:
     """Return the running voters that `node` reaches in both directions, including itself if it is one."""
-    return reachable_both_ways(node, [voter for voter in voters_of(view) if running(view.nodes[voter])], cuts)
+    return reachable_both_ways(node, [voter for voter in voters_of(view) if is_running(view.nodes[voter])], cuts)
 
 
-def best_reach(view: ClusterView, cuts: dict[Pair, int]) -> list[NodeId]:
+def largest_voter_group(view: ClusterView, cuts: dict[Pair, int]) -> list[NodeId]:
     """Return the largest set of running voters that any candidate could get votes from."""
-    return _largest_connected_group([voter for voter in voters_of(view) if running(view.nodes[voter])], cuts)
+    return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], cuts)

@@ -19,8 +19,8 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.exits import EXIT_DEFECT
 from cluster.telemetry.fold import fold
-from cluster.telemetry.script.expectation import LIGHT as EXPECTATIONS
-from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_seat
+from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
+from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour
 
 VERDICTS_REPORTED_MAX = 1_000
@@ -121,7 +121,7 @@ class Reporter:
             if node not in event.targets:
                 record.released_us.setdefault(node, event.changed_us)
         if event.kind == "every":
-            self._repetitions.setdefault(repetition_seat(event.id), False)
+            self._repetitions.setdefault(repetition_client_name(event.id), False)
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
         """A node that crashes by itself is a violation, as in the simulator. A failure of its disk or port is not."""
@@ -189,7 +189,7 @@ class Reporter:
         return bool(self._initial_nodes) and all(node in self._ready for node in self._initial_nodes)
 
     @property
-    def unjudged(self) -> str:
+    def inconclusive_reason(self) -> str:
         """The reason why the checks are inconclusive, or "" if they are complete."""
         if self.view.ops is None or not self.view.ops.ok:
             return "no client operation succeeded"

@@ -9,10 +9,10 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from cluster.core.effects import (
+    AppliedDigest,
     LeaderCommitted,
-    Marked,
     ReplicaEvent,
-    RumourHeard,
+    RumourReceived,
     ShadowConvicted,
     VerdictChanged,
 )
@@ -32,7 +32,7 @@ from cluster.telemetry import events
 PHI_TENTHS_MAX: Final = 999
 
 
-def event_of(node: NodeId, at_us: Micros, event: ReplicaEvent) -> events.NodeEvent | None:
+def to_telemetry_event(node: NodeId, at_us: Micros, event: ReplicaEvent) -> events.NodeEvent | None:
     """Return the telemetry event for a replica event, or None if it is not reported."""
     return _EVENTS[type(event)](node, at_us, event)
 
@@ -77,11 +77,11 @@ def _shadow(node: NodeId, at_us: Micros, e: ShadowConvicted) -> events.NodeEvent
     return events.Shadow(node, at_us, e.subject, e.detector, e.silence_us)
 
 
-def _rumour(node: NodeId, at_us: Micros, e: RumourHeard) -> events.NodeEvent:
+def _rumour(node: NodeId, at_us: Micros, e: RumourReceived) -> events.NodeEvent:
     return events.RumourLearned(node, at_us, e.key, e.origin, e.version, e.teller, e.text)
 
 
-def _marked(node: NodeId, at_us: Micros, e: Marked) -> events.NodeEvent:
+def _marked(node: NodeId, at_us: Micros, e: AppliedDigest) -> events.NodeEvent:
     return events.AppliedMark(node, at_us, e.index, e.term, e.digest)
 
 
@@ -104,7 +104,7 @@ _EVENTS: dict[type, Callable[[NodeId, Micros, Any], events.NodeEvent | None]] = 
     StorageStalled: _stalled,
     VerdictChanged: _verdict,
     ShadowConvicted: _shadow,
-    RumourHeard: _rumour,
-    Marked: _marked,
+    RumourReceived: _rumour,
+    AppliedDigest: _marked,
     LeaderCommitted: _committed,
 }

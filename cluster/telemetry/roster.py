@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from cluster.commands.roster import Roster
 from cluster.core.types import SECOND, Micros, NodeId, Role
-from cluster.telemetry.quorum import unable_to_store
+from cluster.telemetry.quorum import faulty_disks
 from cluster.telemetry.view import ClusterView
 
 STALE_OBSERVER_US: Micros = 2 * SECOND
 
 
-def roster_of(view: ClusterView, draw: int = 0) -> Roster:
+def build_roster(view: ClusterView, draw: int = 0) -> Roster:
     """Build the roster. `draw` selects the node for `any`; the supervisor samples it from the lab's seed."""
     return Roster(
         nodes=view.lab.nodes if view.lab else (),
@@ -24,7 +24,7 @@ def roster_of(view: ClusterView, draw: int = 0) -> Roster:
         leader=leader_of(view),
         faults=tuple(view.faults),
         severed=tuple((link.source, link.target) for link in view.plan.links if link.cut),
-        diskless=tuple(unable_to_store(view)),
+        diskless=tuple(faulty_disks(view)),
         draw=draw,
     )
 

@@ -13,7 +13,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView, NodeView
 
 
-def sides_changed(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
+def apply_sides(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
     """Apply new sides to the view. The drop counts restart only if the sides differ."""
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
         return replace(view, sides=sides, nodes=_placed(view.nodes, sides))

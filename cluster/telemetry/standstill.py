@@ -21,7 +21,7 @@ def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -
     return event.state if event.state != "paused" or alone else known.process
 
 
-def pauses_changed(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
+def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
     """Apply the start or end of a pause fault during a freeze, when no process event reports it."""
     if not view.frozen:
         return view
@@ -43,7 +43,7 @@ def _paused_by_fault(view: ClusterView, node: NodeId) -> bool:
     return any(fault.fault.kind == "pause" and node in fault.fault.targets for fault in view.faults.values())
 
 
-def freeze_changed(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
+def apply_freeze_change(view: ClusterView, event: e.FreezeChanged) -> ClusterView:
     """Return the view after the lab froze, resumed, or got a freeze condition."""
     view = with_clock_pace(replace(view, until=event.until), event.at_us, 0.0 if event.frozen else view.plan.pace)
     return replace(view, frozen=event.frozen) if event.frozen or not view.frozen else _resume_view(view, event.at_us)

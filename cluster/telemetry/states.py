@@ -17,7 +17,7 @@ from cluster.telemetry import events
 TERM_RUNS_MAX: Final = 12
 
 
-class EdgeFigures(msgspec.Struct, frozen=True):
+class ProcessMetrics(msgspec.Struct, frozen=True):
     """The metrics that the hosting process or simulator adds to a replica's state."""
 
     epoch: int
@@ -32,7 +32,7 @@ class EdgeFigures(msgspec.Struct, frozen=True):
     skew_us: Micros
 
 
-def state_of(replica: Replica, edge: EdgeFigures, now: Micros, at_us: Micros) -> events.NodeState:
+def build_node_state(replica: Replica, edge: ProcessMetrics, now: Micros, at_us: Micros) -> events.NodeState:
     """Build the periodic state. `now` is the node's own, possibly skewed, time; `at_us` is true time."""
     raft = replica.raft
     leads = replica.role is Role.LEADER
@@ -81,7 +81,7 @@ def _beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
             gossip.version_of(opinion.subject),
             opinion.countdown_us,
         )
-        for opinion in replica.detector.beliefs(now)
+        for opinion in replica.detector.assessments(now)
     )
 
 

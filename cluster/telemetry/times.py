@@ -7,11 +7,11 @@ import re
 _LONG = re.compile(r"\b(\d{4,}) ms\b")
 
 
-def seconds(duration_us: int) -> str:
+def format_duration(duration_us: int) -> str:
     """Format a duration as `420 ms` or `3.2 s`."""
     return f"{duration_us / 1000:.0f} ms" if duration_us < 1_000_000 else f"{duration_us / 1_000_000:.1f} s"
 
 
-def readable(reason: str) -> str:
+def humanize_durations(reason: str) -> str:
     """Rewrite each duration of 1000 ms or more in the text as seconds."""
-    return _LONG.sub(lambda found: seconds(int(found[1]) * 1_000), reason) if " ms" in reason else reason
+    return _LONG.sub(lambda found: format_duration(int(found[1]) * 1_000), reason) if " ms" in reason else reason

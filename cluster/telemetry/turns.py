@@ -16,7 +16,16 @@ import msgspec
 
 from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.raft.messages import Append, Appended, Install, Installing, RaftMessage, RequestVote, TimeoutNow, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
 from cluster.core.raft.ready import Froze, Persisted, RaftEvent, RoleChanged, Tick, Truncated
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
@@ -83,11 +92,11 @@ RECORD = "record"
 
 _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, name as a pre-vote or heartbeat)
     RequestVote: (REQUEST_VOTE, PRE_VOTE),
-    Vote: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
-    Append: (APPEND, HEARTBEAT),
-    Appended: (APPEND_RESPONSE, HEARTBEAT_RESPONSE),
-    Install: (SNAPSHOT, SNAPSHOT),
-    Installing: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
+    RequestVoteResponse: (VOTE_RESPONSE, PRE_VOTE_RESPONSE),
+    AppendEntries: (APPEND, HEARTBEAT),
+    AppendEntriesResponse: (APPEND_RESPONSE, HEARTBEAT_RESPONSE),
+    InstallSnapshot: (SNAPSHOT, SNAPSHOT),
+    InstallSnapshotResponse: (SNAPSHOT_RESPONSE, SNAPSHOT_RESPONSE),
     TimeoutNow: (TIMEOUT_NOW, TIMEOUT_NOW),
 }
 # The field names of all Raft messages.
@@ -199,7 +208,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         )
 
 
-class Happening(msgspec.Struct, frozen=True, gc=False):
+class ExternalEvent(msgspec.Struct, frozen=True, gc=False):
     """An event outside the nodes in `step`: a fault started or ended, a process changed state, or a check failed.
 
     `previous_state`: for a `ProcessChanged`, the state that the process had before; "" at its first start.
@@ -226,16 +235,16 @@ class TraceInterrupted(msgspec.Struct, frozen=True, gc=False):
     cause: GapCause
 
 
-Record = Turn | LostMessage | Happening | TraceInterrupted
+Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
-def kind_of(message: RaftMessage | GossipMessage, *, beat: bool) -> str:
+def message_kind(message: RaftMessage | GossipMessage, *, beat: bool) -> str:
     """Return the display name of a message. `beat`: it is a heartbeat, or was sent while handling one."""
     plain, special = _KINDS.get(type(message), (GOSSIP, GOSSIP))
     return special if getattr(message, "pre", beat) else plain
 
 
-def input_of(input: ReplicaInput) -> str:
+def input_kind(input: ReplicaInput) -> str:
     """Return the kind of an input that is not a Raft message."""
     return _INPUTS[type(input)]
 

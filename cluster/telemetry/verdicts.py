@@ -12,7 +12,7 @@ from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, VerdictView
 
 
-def judge(view: ClusterView, event: Verdict) -> VerdictView:
+def classify_verdict(view: ClusterView, event: Verdict) -> VerdictView:
     """Compare a verdict with the ground truth in `view`."""
     truth, late_us = ("cleared", 0) if not event.convicted else _truth(view, event)
     return VerdictView(

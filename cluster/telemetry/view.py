@@ -182,21 +182,21 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
     pace: float
 
 
-class Waiting(msgspec.Struct, frozen=True, array_like=True):
+class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
     """Commit progress of the leader of `term`. Pending writes have made none since `since_us` (0: none pending)."""
 
     term: int = 0
     commit: int = 0
     since_us: Micros = 0
 
-    def after(self, leader: NodeState) -> Waiting:
+    def after(self, leader: NodeState) -> CommitProgress:
         """Return the progress updated from a node's state. Non-leaders and stale leaders are ignored."""
         if leader.role != "leader" or leader.term < self.term:
             return self
         if leader.last_index <= leader.commit and not leader.proposals_waiting:
-            return Waiting(leader.term, leader.commit)
+            return CommitProgress(leader.term, leader.commit)
         moves = leader.commit > self.commit or not self.since_us
-        return Waiting(leader.term, leader.commit, leader.at_us if moves else self.since_us)
+        return CommitProgress(leader.term, leader.commit, leader.at_us if moves else self.since_us)
 
 
 class ClusterView(msgspec.Struct, frozen=True):
@@ -232,7 +232,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     totals: Totals = Totals()
     speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
     until: str = ""  # the condition on which the lab will freeze, such as "role leader"
-    waiting: Waiting = Waiting()
+    waiting: CommitProgress = CommitProgress()
     stood_us: Micros = 0  # duration of the current freeze
     operators: tuple[str, ...] = ()  # the attached clients (`seats`) that may send commands
     kept: bool = False  # the lab keeps running after they detach
@@ -240,7 +240,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     leader_terms_total: int = 0  # including those that `reigns` no longer holds
 
     @property
-    def heard_us(self) -> Micros:
+    def latest_event_us(self) -> Micros:
         """The newest event time, including during a freeze."""
         return self.now_us + self.stood_us
 

@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.errors import UNDECODABLE, UsageError
 from cluster.text.input_limits import JSON_ITEMS_MAX, NESTING_MAX, NUMBER_DIGITS_MAX, TOML_ITEMS_MAX
-from cluster.text.plaintext import json_error
+from cluster.text.plaintext import locate_json_error
 
 T = TypeVar("T")
 _TOO_DEEP = f"nested deeper than the limit of {NESTING_MAX} levels"
@@ -117,7 +117,7 @@ def decode_json(text: str, kind: type[T]) -> T:
     try:
         return msgspec.json.decode(data, type=kind)
     except UNDECODABLE as error:
-        place, reason = json_error(str(error), text)
+        place, reason = locate_json_error(str(error), text)
         raise DocumentError(int(place.removeprefix(":") or 0), reason) from None
 
 

@@ -32,7 +32,7 @@ from cluster.text.input_limits import (
     SCRIPT_BYTES_MAX,
     format_size,
 )
-from cluster.text.plaintext import GZIP_MAGIC, NotText, text_of
+from cluster.text.plaintext import GZIP_MAGIC, TextDecodeError, decode_text
 
 _CHUNK_BYTES = MIB
 _FILE_TYPES = {stat.S_IFDIR: "a directory", stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device"}
@@ -133,8 +133,8 @@ def too_large(name: str, bytes_max: int) -> RejectedFile:
 
 def _decode_text(data: bytes, name: str) -> str:
     try:
-        return text_of(data)
-    except NotText as error:
+        return decode_text(data)
+    except TextDecodeError as error:
         raise UsageError(f"{name}:{error.line}: {error.reason}") from None
 
 

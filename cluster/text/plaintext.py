@@ -62,7 +62,7 @@ _JSON_TRUNCATED = "Input data was truncated"
 UNDECODABLE_BYTE = re.compile("[\udc80-\udcff]")
 
 
-class NotText(UsageError):
+class TextDecodeError(UsageError):
     """The input cannot be decoded as text. `line` counts from 1."""
 
     def __init__(self, line: int, reason: str) -> None:
@@ -71,12 +71,12 @@ class NotText(UsageError):
         self.reason = reason
 
 
-def is_read_by_line(line: bytes) -> bool:
+def is_streamable(line: bytes) -> bool:
     """Return whether input that starts with `line` is uncompressed UTF-8, and so can be streamed line by line."""
     return b"\0" not in line and not line.startswith((GZIP_MAGIC, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
-def json_error(error: str, text: str) -> tuple[str, str]:
+def locate_json_error(error: str, text: str) -> tuple[str, str]:
     """Split a msgspec error into a location (":LINE" from its byte offset, or "" without one) and a reason."""
     if error == _JSON_TRUNCATED:
         return f":{text.rstrip().count(chr(10)) + 1}", "unexpected end of file"
@@ -89,14 +89,14 @@ def json_error(error: str, text: str) -> tuple[str, str]:
     return f":{before.count(chr(10)) + 1}", f"{error[: where.start()]}{look_alike_hint(line)}"
 
 
-def text_of(data: bytes, strays: bool = False) -> str:
+def decode_text(data: bytes, strays: bool = False) -> str:
     """Decode `data`, drop its byte-order mark and normalize its line endings. Raises `TextDecodeError`.
 
     With `strays`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are harmless.
     """
     for start, what in _ARCHIVES:
         if data.startswith(start):
-            raise NotText(1, f"this file is {what}: unpack it first (only gzip is read directly)")
+            raise TextDecodeError(1, f"this file is {what}: unpack it first (only gzip is read directly)")
     encoding, begin = _encoding(data)
     _reject_mixed_encodings(data, encoding)
     try:
@@ -110,7 +110,7 @@ def text_of(data: bytes, strays: bool = False) -> str:
             if encoding == "utf-8"
             else f"not {name} text ({error.reason}): save the file as UTF-8"
         )
-        raise NotText(lines + 1, reason) from None
+        raise TextDecodeError(lines + 1, reason) from None
     if "\r" not in text:
         return text
     return text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace("\r", "\n")
@@ -128,10 +128,12 @@ def _reject_mixed_encodings(data: bytes, encoding: str) -> None:
         return
     if found is not None:
         line = data.count("\n".encode(encoding), 0, found.start() + 1) + 1
-        raise NotText(line, f"the encoding changes from {change} here: save each part as UTF-8, then concatenate them")
+        raise TextDecodeError(
+            line, f"the encoding changes from {change} here: save each part as UTF-8, then concatenate them"
+        )
 
 
-def undecodable_byte_in(text: str) -> str:
+def describe_undecodable_byte(text: str) -> str:
     """Return an error message for the first `UNDECODABLE_BYTE` in `text`, or "" if there is none."""
     found = None if text.isascii() else UNDECODABLE_BYTE.search(text)
     return _not_utf8_text(ord(found[0]) - 0xDC00) if found else ""
@@ -162,7 +164,7 @@ def look_alike_hint(line: str) -> str:
     return ""
 
 
-def seen(text: str) -> str:
+def mask_controls(text: str) -> str:
     """Replace control characters with "?", so that untrusted text cannot control the terminal."""
     return text if text.isprintable() else CONTROL_CHARACTER.sub("?", text)
 

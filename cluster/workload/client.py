@@ -12,29 +12,29 @@ import asyncio
 import random
 
 from cluster.clock.monotonic import now_us
-from cluster.core.kv.limits import refusal_reason
+from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.control import (
+    AckedCountResult,
     CountAcked,
-    Counted,
     History,
     HistoryLine,
     MembersChanged,
-    RanOnce,
     RunOnce,
+    RunOnceResult,
     SetRate,
     WorkloadSpec,
 )
-from cluster.telemetry.histories import asked, describe_reply, first_process, outcome
+from cluster.telemetry.histories import completion_fields, describe_reply, first_process, invocation_value
 from cluster.workload.acknowledged_writes import AcknowledgedWrites
 from cluster.workload.kv_client import KeyValueClient
 from cluster.workload.lab_loop import loop_time_us
-from cluster.workload.link import Link, MessageToClient
-from cluster.workload.operation_chooser import SLOTS, Chooser, ChosenOperation
+from cluster.workload.link import MessageToClient, SupervisorLink
+from cluster.workload.operation_chooser import SLOTS, ChosenOperation, OperationChooser
 from cluster.workload.pace import Pace
-from cluster.workload.route import Route
+from cluster.workload.route import Router
 
 _COUNT_TRIES = 12
 _COUNT_PAUSE_S = 0.25
@@ -49,35 +49,37 @@ class Client:
         self._spec = spec
         self._tasks = tasks
         rng = random.Random(spec.seed)
-        self._route = Route(spec.client, spec.members, spec.voters, spec.secret, rng)
+        self._route = Router(spec.client, spec.members, spec.voters, spec.secret, rng)
         # Operator commands use separate connections, so that they do not wait behind a hanging operation.
-        self._operator_route = Route(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
+        self._operator_route = Router(f"{spec.client}.orders", spec.members, spec.voters, spec.secret, rng)
         self._kv = KeyValueClient(self._route, spec.policy, spec.timeout_us)
         self._operator_client = KeyValueClient(self._operator_route, _OPERATOR_POLICY, spec.timeout_us)
-        self._chooser = Chooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
+        self._chooser = OperationChooser(spec.client, spec.incarnation, spec.secret, spec.clients, rng)
         self._acknowledged = AcknowledgedWrites()
         self._pace = Pace(spec.rate)
         self._process = first_process(spec.client, spec.incarnation)
-        self._link: Link
+        self._link: SupervisorLink
 
     # ---- load generation --------------------------------------------------------------------------------------------
 
-    async def run(self, link: Link) -> None:
+    async def run(self, link: SupervisorLink) -> None:
         self._link = link
         while True:
-            await self._pace.turn()
+            await self._pace.wait()
             await self._run_operation(self._chooser.next(now_us(), self._pace.rate))
 
     async def _run_operation(self, chosen: ChosenOperation) -> None:
         began_us = loop_time_us()
         self._send_history_line(
-            self._history_line(chosen.operation, "invoke", asked(chosen.operation), now_us(), self._route.target)
+            self._history_line(
+                chosen.operation, "invoke", invocation_value(chosen.operation), now_us(), self._route.target
+            )
         )
-        await self._link.settled()
+        await self._link.drain()
         reply, node = await self._send_operation(chosen.operation)
         ended_us = now_us()
         took_us = loop_time_us() - began_us
-        kind, value, error = outcome(chosen.operation, reply)
+        kind, value, error = completion_fields(chosen.operation, reply)
         latencies = (took_us,) if reply.outcome == "ok" else ()
         self._send_history_line(self._history_line(chosen.operation, kind, value, ended_us, node, error), latencies)
         if kind == "info":
@@ -88,13 +90,13 @@ class Client:
     async def _send_operation(self, operation: Operation) -> tuple[Reply, NodeId]:
         if isinstance(operation, Put | Cas):
             return await self._kv.write(operation)
-        return await self._route.ask(operation, self._spec.timeout_us)
+        return await self._route.request(operation, self._spec.timeout_us)
 
     def _remember_reply(self, chosen: ChosenOperation, reply: Reply) -> None:
         if chosen.slot >= 0:
             self._acknowledged.acknowledge(self._chooser.slot_key(chosen.slot), chosen.number)
         elif isinstance(chosen.operation, Get):
-            self._chooser.saw(chosen.operation.key, reply.value)
+            self._chooser.record_read(chosen.operation.key, reply.value)
 
     def _send_history_line(self, line: HistoryLine, latencies: tuple[Micros, ...] = ()) -> None:
         self._link.send(History((line,), latencies))
@@ -114,13 +116,13 @@ class Client:
 
     # ---- supervisor messages ----------------------------------------------------------------------------------------
 
-    def obey(self, order: MessageToClient) -> None:
+    def handle_message(self, order: MessageToClient) -> None:
         match order:
             case SetRate(rate=rate):
                 self._pace.set(rate)
             case MembersChanged(members=members, voters=voters):
-                self._route.meet(members, voters)
-                self._operator_route.meet(members, voters)
+                self._route.update_members(members, voters)
+                self._operator_route.update_members(members, voters)
             case CountAcked(request=request):
                 self._tasks.create_task(self._count_acknowledged(request))
             case RunOnce():
@@ -132,11 +134,11 @@ class Client:
         acknowledged = self._acknowledged.snapshot()
         prefix = self._chooser.slot_prefix
         for _ in range(_COUNT_TRIES):
-            reply, _ = await self._operator_route.ask(Scan(prefix, SLOTS), self._spec.timeout_us)
+            reply, _ = await self._operator_route.request(Scan(prefix, SLOTS), self._spec.timeout_us)
             if reply.outcome == "ok":
                 count = acknowledged.compare(reply.items)
                 self._link.send(
-                    Counted(
+                    AckedCountResult(
                         request,
                         acknowledged.total,
                         count.lost,
@@ -147,16 +149,16 @@ class Client:
                 )
                 return
             await asyncio.sleep(_COUNT_PAUSE_S)
-        self._link.send(Counted(request, acknowledged.total, 0, (), complete=False))
+        self._link.send(AckedCountResult(request, acknowledged.total, 0, (), complete=False))
 
     async def _run_once(self, order: RunOnce) -> None:
         operation = Put(order.key, order.value) if order.verb == "put" else Get(order.key, order.mode)
-        if reason := refusal_reason(operation):
-            self._link.send(RanOnce(order.request, "fail", reason))
+        if reason := validation_error(operation):
+            self._link.send(RunOnceResult(order.request, "fail", reason))
             return
         if isinstance(operation, Put):
             reply, node = await self._operator_client.write(operation, order.within_us)
         else:
             reply, node = await self._operator_client.read(operation, order.within_us)
         value = reply.value if isinstance(operation, Get) else None
-        self._link.send(RanOnce(order.request, reply.outcome, describe_reply(operation, reply, node), value))
+        self._link.send(RunOnceResult(order.request, reply.outcome, describe_reply(operation, reply, node), value))

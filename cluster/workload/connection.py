@@ -139,7 +139,7 @@ class _NodeConnection(asyncio.Protocol):
         try:
             for body in self._splitter.feed(data):
                 if self.accepted.done():
-                    for reply in wire.replies_in(body):
+                    for reply in wire.decode_replies(body):
                         self._handle_reply(reply)
                 else:
                     self._handle_handshake(wire.HANDSHAKE.decode_body(body))

@@ -26,11 +26,11 @@ from cluster.core.kv.ops import (
     Watch,
     Write,
 )
-from cluster.core.kv.retries import Retries
+from cluster.core.kv.retries import RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, Micros, NodeId
 from cluster.workload.lab_loop import loop_time_us
-from cluster.workload.route import Route
+from cluster.workload.route import Router
 
 # The delay before retrying a request or resuming a watch.
 _PAUSE_US: Micros = 50 * MS
@@ -48,15 +48,15 @@ class LeaseLost(Exception):
 class KeyValueClient:
     """A client over one router. Writes may be concurrent, and share a session if `policy` allows retries."""
 
-    def __init__(self, route: Route, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
+    def __init__(self, route: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
         self._route = route
         self._timeout_us = timeout_us
-        self._retries = Retries(policy)
+        self._retries = RetrySession(policy)
         self._session_lock = asyncio.Lock()
 
-    async def ask(self, operation: Operation) -> Reply:
+    async def request(self, operation: Operation) -> Reply:
         """Send an operation to the leader, without retries."""
-        reply, _ = await self._route.ask(operation, self._timeout_us)
+        reply, _ = await self._route.request(operation, self._timeout_us)
         return reply
 
     async def read(self, read: Get, within_us: Micros) -> tuple[Reply, NodeId]:
@@ -75,7 +75,7 @@ class KeyValueClient:
         """
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
-            return await self._route.ask(write, self._timeout_us)
+            return await self._route.request(write, self._timeout_us)
         ends_us = loop_time_us() + (within_us or self._timeout_us)
         reply, node = await self._write_in_session(write, ends_us, attempts)
         if (reply.outcome, reply.error) == ("fail", NO_SESSION):
@@ -89,16 +89,18 @@ class KeyValueClient:
                 reply, node = await self._retry_until_answered(
                     self._retries.open_session_request, ends_us, min(attempts, 1)
                 )
-                if not self._retries.opened(reply):
+                if not self._retries.handle_open_reply(reply):
                     # The write itself was never sent.
                     return Reply("fail", error=reply.error, leader=reply.leader), node
         pending = self._retries.begin(write)
         try:
-            reply, node = await self._retry_until_answered(lambda: self._retries.ask(pending), ends_us, attempts)
+            reply, node = await self._retry_until_answered(
+                lambda: self._retries.build_request(pending), ends_us, attempts
+            )
         finally:
-            self._retries.settle(pending)
+            self._retries.finish(pending)
         if reply.error == NO_SESSION:
-            self._retries.expired(pending)
+            self._retries.mark_expired(pending)
         return reply, node
 
     async def _retry_until_answered(
@@ -111,7 +113,7 @@ class KeyValueClient:
             attempt = attempt + 1
             left_us = ends_us - loop_time_us()
             share_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
-            reply, node = await self._route.ask(ask(), max(_SHORTEST_ATTEMPT_US, share_us))
+            reply, node = await self._route.request(ask(), max(_SHORTEST_ATTEMPT_US, share_us))
             if reply.error == NO_SESSION:
                 # The failure is definite only if no earlier attempt may have been applied.
                 return (reply if unsure else Reply("fail", error=NO_SESSION)), node
@@ -127,14 +129,14 @@ class KeyValueClient:
 
         A client with the blind-retry bug treats every failure as final.
         """
-        return reply.outcome == "fail" and (reply.revision > 0 or self._retries.blind)
+        return reply.outcome == "fail" and (reply.revision > 0 or self._retries.without_session)
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
     async def grant(self, ttl_us: Micros) -> Lease:
         """Acquire a lease, which `Lease.keep_alive` renews. Raise `LeaseLost` if it is not granted."""
         sent_us = now_us()
-        reply = await self.ask(Grant(ttl_us))
+        reply = await self.request(Grant(ttl_us))
         if not isinstance(reply.body, Leased):
             raise LeaseLost(reply.error or reply.outcome)
         return Lease(self, reply.body.lease, ttl_us, sent_us + ttl_us)
@@ -179,12 +181,12 @@ class Lease:
         """The remaining time for which the lease is valid without a renewal."""
         return max(0, self._good_until_us - now_us())
 
-    async def keep(self) -> None:
+    async def keep_alive(self) -> None:
         """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` when the holder must stop."""
         while True:
             await asyncio.sleep(min(self._ttl_us // 3, self.left_us) / 1e6)
             sent_us = now_us()
-            reply = await self._client.ask(KeepAlive(self.id))
+            reply = await self._client.request(KeepAlive(self.id))
             if reply.outcome == "ok":
                 self._good_until_us = sent_us + self._ttl_us
             elif not self.left_us or reply.revision:
@@ -193,4 +195,4 @@ class Lease:
     async def revoke(self) -> Reply:
         """Revoke the lease, which deletes the keys attached to it."""
         self._good_until_us = 0
-        return await self._client.ask(Revoke(self.id))
+        return await self._client.request(Revoke(self.id))

@@ -31,7 +31,7 @@ class _LabSelector(selectors.DefaultSelector):
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         if timeout is not None and timeout > 0:
-            timeout = self._clock.lasts_us(round(timeout * SECOND)) / SECOND
+            timeout = self._clock.to_machine_duration_us(round(timeout * SECOND)) / SECOND
         return super().select(timeout)
 
 

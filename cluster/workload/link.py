@@ -20,7 +20,7 @@ from cluster.telemetry.control import ControlMessage, CountAcked, Hello, Members
 MessageToClient = SetRate | CountAcked | RunOnce | MembersChanged
 
 
-class Link(asyncio.Protocol):
+class SupervisorLink(asyncio.Protocol):
     """Calls `obey` for each message, and `end` when the connection closes or a message is invalid."""
 
     def __init__(self, client: str, obey: Callable[[MessageToClient], None], end: Callable[[], None]) -> None:
@@ -36,7 +36,7 @@ class Link(asyncio.Protocol):
         assert self._transport is not None, "the link must be connected before sending"
         self._transport.write(CONTROL.encode(message))
 
-    async def settled(self) -> None:
+    async def drain(self) -> None:
         """Wait until the write buffer is empty."""
         await self._is_buffer_empty.wait()
 

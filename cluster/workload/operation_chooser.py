@@ -14,7 +14,7 @@ import hashlib
 import msgspec
 
 from cluster.core.kv.ops import Cas, Get, Operation, Put
-from cluster.core.types import SECOND, Dice, Micros
+from cluster.core.types import SECOND, Micros, Rng
 from cluster.telemetry.control import SLOT_PREFIX
 from cluster.telemetry.hot_keys import LONGEST_ERA_S, hot_key
 
@@ -36,10 +36,10 @@ class ChosenOperation(msgspec.Struct, frozen=True):
     number: int = 0
 
 
-class Chooser:
+class OperationChooser:
     """One client's generator. Keys include a hash of `secret`, to separate labs that reuse a data directory."""
 
-    def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, dice: Dice) -> None:
+    def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, dice: Rng) -> None:
         self._client = client
         self._incarnation = incarnation
         self._clients = max(1, clients)
@@ -62,7 +62,7 @@ class Chooser:
             return ChosenOperation(Cas(key, expected, value))
         return ChosenOperation(Put(key, value))
 
-    def saw(self, key: str, value: str | None) -> None:
+    def record_read(self, key: str, value: str | None) -> None:
         """Remember a read result as the expected value of the key's next compare-and-set."""
         if value is not None:
             if len(self._last_read_values) >= 4 * HOT_KEYS:

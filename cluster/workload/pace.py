@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 # Missed operations to make up after a stall. Sending the whole backlog at once would distort the measurements.
-CATCH_UP_TURNS = 2
+CATCH_UP_OPERATIONS = 2
 
 
 class Pace:
@@ -23,7 +23,7 @@ class Pace:
             self._due = 0.0
             self._changed.set()
 
-    async def turn(self) -> None:
+    async def wait(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
             self._changed.clear()
@@ -40,5 +40,5 @@ class Pace:
         if self.rate <= 0:
             return None
         interval = 1.0 / self.rate
-        self._due = max(self._due + interval, now - CATCH_UP_TURNS * interval)
+        self._due = max(self._due + interval, now - CATCH_UP_OPERATIONS * interval)
         return self._due - now

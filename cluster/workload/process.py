@@ -15,7 +15,7 @@ from cluster.clock.lab_clock import LabClock
 from cluster.telemetry.control import WorkloadSpec
 from cluster.workload.client import Client
 from cluster.workload.lab_loop import LabLoop
-from cluster.workload.link import Link
+from cluster.workload.link import SupervisorLink
 
 _NICENESS = 5
 
@@ -35,6 +35,6 @@ async def _run_client(spec: WorkloadSpec) -> None:
     async with asyncio.TaskGroup() as tasks:
         client = Client(spec, tasks)
         _, link = await loop.create_unix_connection(
-            lambda: Link(spec.client, client.obey, lambda: os._exit(0)), spec.control_path
+            lambda: SupervisorLink(spec.client, client.handle_message, lambda: os._exit(0)), spec.control_path
         )
         await client.run(link)

@@ -8,7 +8,7 @@ Invariants:
 from __future__ import annotations
 
 from cluster.core.kv.ops import Operation, Reply, Watch
-from cluster.core.types import MS, Dice, Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId, Rng
 from cluster.workload.connection import Connection
 from cluster.workload.stream import WatchStream
 
@@ -17,29 +17,29 @@ _REDIRECTS_MAX = 3
 _SHORTEST_TIMEOUT_US: Micros = 20 * MS
 
 
-class Route:
+class Router:
     """Lazy connections to all nodes. `target` is the node that receives the next request."""
 
     def __init__(
-        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Dice
+        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Rng
     ) -> None:
         self._client = client
         self._secret = secret
         self._connections: dict[NodeId, Connection] = {}
         self._voters = list(voters)
         self._unresponsive_nodes: set[NodeId] = set()  # since the last successful request
-        self.meet(members)
+        self.update_members(members)
         self._rng = dice
         self.target: NodeId = self._choose_node(excluding=None)
 
-    def meet(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:
+    def update_members(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:
         """Add new nodes with their ports and replace the voters. Empty `voters` keeps the current ones."""
         for node, port in members.items():
             if node not in self._connections:
                 self._connections[node] = Connection(self._client, port, self._secret)
         self._voters = [node for node in voters if node in self._connections] or self._voters
 
-    async def ask(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
+    async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
         """Send an operation, following redirects. Return the reply and the last node tried."""
         reply = Reply("fail", error="nobody was asked")
         asked = self.target

@@ -23,7 +23,7 @@ class _ProcessClock:
     clock: LabClock | None = None
 
 
-def live_by(clock: LabClock) -> None:
+def install_clock(clock: LabClock) -> None:
     """Use `clock` for this process from now on."""
     _ProcessClock.clock = clock
 
@@ -33,7 +33,7 @@ def loop_with_lab_clock(path: str, otherwise: LoopFactory = asyncio.new_event_lo
     if not path:
         return otherwise
     clock = LabClock(path)
-    live_by(clock)
+    install_clock(clock)
     return lambda: LabLoop(clock)
 
 
@@ -47,9 +47,9 @@ def now_us() -> Micros:
     return true_us if _ProcessClock.clock is None else _ProcessClock.clock.now(true_us)
 
 
-def then_us(true_us: Micros) -> Micros:
+def to_run_time_us(true_us: Micros) -> Micros:
     """Convert a machine timestamp, such as one from another process, to the run's time."""
-    return true_us if _ProcessClock.clock is None else _ProcessClock.clock.then(true_us)
+    return true_us if _ProcessClock.clock is None else _ProcessClock.clock.past_lab_time(true_us)
 
 
 def wall_us() -> Micros:

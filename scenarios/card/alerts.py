@@ -107,7 +107,7 @@ class Term(msgspec.Struct, frozen=True):
     after_s: float = 0.0
 
 
-def terms(measure: str) -> tuple[Term, ...]:
+def parse_terms(measure: str) -> tuple[Term, ...]:
     """Parse a validated metric expression. Terms after the first are subtracted from it."""
     return tuple(map(_parse_term, _MINUS.split(measure)))
 

@@ -11,8 +11,8 @@ from typing import Any, Literal
 
 import msgspec
 
-from cluster.backends.etcd.policy import policy_of as raft_policy_of
-from cluster.backends.ringstore.policy import policy_of as store_policy_of
+from cluster.backends.etcd.policy import build_policy as raft_policy_of
+from cluster.backends.ringstore.policy import build_policy as store_policy_of
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.card.parts import NAME, unknown_setting_error

@@ -41,7 +41,7 @@ from scenarios.card.view import TEST, View, source_errors
 ANSWERS_MAX = 5
 SCALE_MAX = 16
 FIELDS = ("number", "bad")
-MOMENTS = (
+TRIGGERS = (
     "begin",
     "window",
     "counter > 0",
@@ -64,7 +64,7 @@ class LargeNumber(Part, frozen=True, kw_only=True):
     seconds: bool = False
 
 
-class Sentence(Part, frozen=True, kw_only=True):
+class Caption(Part, frozen=True, kw_only=True):
     """A `[[demo.say]]` table: a caption and its trigger."""
 
     on: str
@@ -78,7 +78,7 @@ class Demo(Part, frozen=True, kw_only=True):
     wrong: tuple[str, ...]
     scale: float = 1.0
     counter: LargeNumber
-    say: tuple[Sentence, ...] = ()
+    say: tuple[Caption, ...] = ()
 
 
 def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[str]:
@@ -91,15 +91,15 @@ def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[
     for i, sentence in enumerate(demo.say):
         if _RECORDS.match(sentence.on):
             yield from source_errors(f"demo.say[{i}].on", sentence.on, processes)
-        elif not (sentence.on in MOMENTS or TEST.match(test_of(sentence.on))):
-            suggestion = did_you_mean(sentence.on, [*map(standard_value, MOMENTS)])
+        elif not (sentence.on in TRIGGERS or TEST.match(counter_comparison(sentence.on))):
+            suggestion = did_you_mean(sentence.on, [*map(standard_value, TRIGGERS)])
             yield f"demo.say[{i}].on: unknown trigger {sentence.on!r}{suggestion}"
         for name in _FIELD.findall(sentence.says):
             if name not in FIELDS:
                 yield f"demo.say[{i}].says: expected {' or '.join(f'{{{field}}}' for field in FIELDS)}, not {{{name}}}"
 
 
-def test_of(moment: str) -> str:
+def counter_comparison(moment: str) -> str:
     """Return the comparison of a counter trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
     return moment.removeprefix(_COUNTER) if moment.startswith(_COUNTER) else ""
 

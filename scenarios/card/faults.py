@@ -16,8 +16,8 @@ import msgspec
 
 from cluster.commands.words import did_you_mean
 from scenarios.card.aliases import standard_value
-from scenarios.card.links import Link, breakable_pairs, pairs_of, proxied, read_one_way_link, read_sides
-from scenarios.card.parts import Length, Part, find_trigger, length_errors, unknown_setting_error
+from scenarios.card.links import Link, breakable_pairs, crossing_pairs, plan_proxies, read_one_way_link, read_sides
+from scenarios.card.parts import DurationSpec, Part, duration_errors, find_trigger, unknown_setting_error
 
 Verb = Literal[
     # Process faults.
@@ -35,10 +35,10 @@ Verb = Literal[
     "drop_response",
     "hold_response",
 ]
-ON_LINKS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
-ON_ANSWERS: tuple[Verb, ...] = ("drop_response", "hold_response")
+LINK_VERBS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
+RESPONSE_VERBS: tuple[Verb, ...] = ("drop_response", "hold_response")
 _SIGNALLED: tuple[Verb, ...] = ("pause", "kill", "term")
-AT_FAILPOINTS: tuple[Verb, ...] = ("pause", "kill", "term", "delay")
+FAILPOINT_VERBS: tuple[Verb, ...] = ("pause", "kill", "term", "delay")
 # Verb -> (required fields, optional fields).
 _FIELDS: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "pause": (("ms",), ("hold", "where", "hits", "in_turn")),
@@ -87,17 +87,17 @@ class Fault(Part, frozen=True, kw_only=True):
     do: Verb
     target: str
     on: str = ""
-    at_ms: Length | None = None
-    after_ms: Length = 0
-    ms: Length = ""
+    at_ms: DurationSpec | None = None
+    after_ms: DurationSpec = 0
+    ms: DurationSpec = ""
     nth: int = 1
     hold: bool | int = False
     where: dict[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
     method: str = ""
     hits: int = 1
     in_turn: bool = False
-    delay_ms: Length = ""
-    jitter_ms: Length = ""
+    delay_ms: DurationSpec = ""
+    jitter_ms: DurationSpec = ""
     percent: float = 0.0
     skew_ms: float = 0.0
     when: str = ""
@@ -107,7 +107,7 @@ class Fault(Part, frozen=True, kw_only=True):
 _FAULT_WITH_DEFAULTS = Fault(do="restart", target="")
 
 
-class CardNames(msgspec.Struct, frozen=True):
+class SpecNames(msgspec.Struct, frozen=True):
     """The names that a fault may refer to.
 
     Attributes:
@@ -151,14 +151,14 @@ def _in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
     )
 
 
-def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
+def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     """Yield a fault's validation errors, each starting with its key."""
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
         length = getattr(fault, name)
         if length is not None:
-            yield from length_errors(f"{key}.{name}", length, known.toggles)
+            yield from duration_errors(f"{key}.{name}", length, known.toggles)
     if fault.do == "skew" and fault.target not in known.processes:
         yield f"{key}.target: skew requires a [[proc]] of this spec, not {fault.target!r}"
     elif fault.in_turn:
@@ -166,7 +166,7 @@ def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
             yield (
                 f"{key}.in_turn: expected a target that is a [[proc]] with a `count`, and 'trace:EVENT@PROCESS' in `on`"
             )
-    elif fault.do in ON_LINKS:
+    elif fault.do in LINK_VERBS:
         yield from _link_errors(f"{key}.target", fault, known)
     elif (unknown := _unknown_target(fault.target, known)) is not None:
         yield f"{key}.target: {unknown}"
@@ -177,7 +177,7 @@ def fault_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}.when: {setting_name!r} differs between the variants, but both variants must have the same faults"
 
 
-def _trigger_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
+def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     on = find_trigger(fault.on)
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: expected exactly one of `on` and `at_ms`"
@@ -187,9 +187,9 @@ def _trigger_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
             f"not {fault.on!r}"
         )
     at_failpoint = on is not None and on.kind == "failpoint"
-    if on is not None and at_failpoint and fault.do in AT_FAILPOINTS and on.process != fault.target:
+    if on is not None and at_failpoint and fault.do in FAILPOINT_VERBS and on.process != fault.target:
         yield f"{key}.target: expected {on.process!r}, the process that contains the failpoint"
-    if at_failpoint and fault.do not in AT_FAILPOINTS:
+    if at_failpoint and fault.do not in FAILPOINT_VERBS:
         yield (
             f"{key}.on: {standard_value(fault.do)} cannot run at a failpoint; "
             "use 'trace:EVENT@PROCESS' (failpoints are traced too) or `at_ms`"
@@ -202,7 +202,7 @@ def _trigger_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}.hold: requires a failpoint trigger"
     if not 0 <= fault.hold < fault.nth and fault.hold is not True:
         yield f"{key}.hold: expected true, or a number below nth ({fault.nth})"
-    if not at_failpoint and fault.where and fault.do not in ON_ANSWERS:
+    if not at_failpoint and fault.where and fault.do not in RESPONSE_VERBS:
         yield f"{key}.where: requires a failpoint trigger, drop_response or hold_response"
     for name, floor in (("nth", fault.nth), ("hits", fault.hits)):
         if floor < 1:
@@ -227,7 +227,7 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
         yield f"{key}.percent: expected 0 to 100"
 
 
-def _link_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
+def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     sides = read_sides(fault.target)
     if sides is None:
         yield f"{key}: expected links in the form 'A B | C D' or 'A > B', not {fault.target!r}"
@@ -236,10 +236,10 @@ def _link_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         if (unknown := _unknown_target(word, known)) is not None:
             yield f"{key}: {unknown}"
             return
-    proxies = proxied(known.links, known.groups)
-    crossing = pairs_of(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
+    proxies = plan_proxies(known.links, known.groups)
+    crossing = crossing_pairs(sides, lambda word: known.groups.get(word.partition(".")[0], (word,)))
     rpc_links = {(proxy.src, proxy.dst) for proxy in proxies if proxy.dst in known.processes}
-    if fault.do in ON_ANSWERS and read_one_way_link(fault.target) not in rpc_links:
+    if fault.do in RESPONSE_VERBS and read_one_way_link(fault.target) not in rpc_links:
         yield f"{key}: {fault.do} requires a [[link]] between two processes, as 'CLIENT > SERVER', not {fault.target!r}"
     elif crossing.isdisjoint(breakable_pairs(known.links, known.groups, known.peers)):
         yield (
@@ -250,7 +250,7 @@ def _link_errors(key: str, fault: Fault, known: CardNames) -> Iterator[str]:
         yield f"{key}: a byte stream cannot lose messages; use 'partition', 'latency' or 'reset'"
 
 
-def _unknown_target(target: str, known: CardNames) -> str | None:
+def _unknown_target(target: str, known: SpecNames) -> str | None:
     """Return an error message if `target` is unknown, else None. A role (`kv.leader`) must belong to a backend."""
     name, dot, _ = target.partition(".")
     if name in known.groups or (name in known.names and not dot):

@@ -16,12 +16,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 import msgspec
 
 from cluster.faults.plan import LinkFault, compose_links
-from scenarios.card.parts import Length, Part
+from scenarios.card.parts import DurationSpec, Part
 
 Pair = tuple[str, str]  # source, target
 _WORD = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
 PROXY_PREFIX = "x"
-STANDS = "proxy.stands"  # a proxy's first trace event, which names its two ends
+PROXY_STARTED_EVENT = "proxy.stands"  # a proxy's first trace event, which names its two ends
 
 
 class Link(Part, frozen=True):
@@ -36,8 +36,8 @@ class Link(Part, frozen=True):
 
     src: str
     dst: str
-    delay_ms: Length = 0
-    jitter_ms: Length = 0
+    delay_ms: DurationSpec = 0
+    jitter_ms: DurationSpec = 0
     when: str = ""
 
 
@@ -70,7 +70,7 @@ def read_one_way_link(target: str) -> Pair | None:
     return sides.groups[0][0], sides.groups[1][0]
 
 
-def pairs_of(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
+def crossing_pairs(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset[Pair]:
     """Return every directed pair that crosses between the sides. `members` resolves a name or role to processes."""
     groups = [{name for word in group for name in members(word)} for group in sides.groups]
     forward = {
@@ -82,7 +82,7 @@ def pairs_of(sides: Sides, members: Callable[[str], Iterable[str]]) -> frozenset
 # ---- rules
 
 
-class AnswerFault(msgspec.Struct, frozen=True, array_like=True):
+class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
     """Drops responses, or holds them for `hold_ms`, for requests whose `field` is one of `values`.
 
     It applies `hits` times per value. An empty `method` matches any method. An empty `field` with the value ""
@@ -97,7 +97,7 @@ class AnswerFault(msgspec.Struct, frozen=True, array_like=True):
     hold_ms: float | None = None
 
 
-class Rule(msgspec.Struct, frozen=True, array_like=True):
+class LinkRule(msgspec.Struct, frozen=True, array_like=True):
     """The combined faults of one directed link.
 
     Attributes:
@@ -106,7 +106,7 @@ class Rule(msgspec.Struct, frozen=True, array_like=True):
     """
 
     fault: LinkFault
-    answers: tuple[AnswerFault, ...] = ()
+    answers: tuple[ResponseFault, ...] = ()
     refused: bool = False
     resets: int = 0
 
@@ -120,16 +120,16 @@ class ActiveLinkFault(msgspec.Struct, frozen=True):
     delay_ms: float = 0.0
     jitter_ms: float = 0.0
     percent: float = 0.0
-    answers: AnswerFault | None = None
+    answers: ResponseFault | None = None
 
 
-def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, Rule]:
+def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int]) -> dict[Pair, LinkRule]:
     """Return the rule of every faulty link. `resets` counts all resets so far, including those that have ended."""
     rules = {pair: _reset_rule(pair, count) for pair, count in resets.items()}
     for step in sorted(active, key=lambda step: step.step):
         for pair in step.pairs:
-            rule = rules.get(pair) or Rule(LinkFault(*pair))
-            rules[pair] = Rule(
+            rule = rules.get(pair) or LinkRule(LinkFault(*pair))
+            rules[pair] = LinkRule(
                 fault=compose_links(rule.fault, _link_fault(step, pair)),
                 answers=(*rule.answers, *([step.answers] if step.answers else [])),
                 refused=rule.refused or step.do == "reset",
@@ -138,8 +138,8 @@ def rules_by_link(active: Iterable[ActiveLinkFault], resets: Mapping[Pair, int])
     return rules
 
 
-def _reset_rule(pair: Pair, count: int) -> Rule:
-    return Rule(LinkFault(*pair), resets=count)
+def _reset_rule(pair: Pair, count: int) -> LinkRule:
+    return LinkRule(LinkFault(*pair), resets=count)
 
 
 def _link_fault(step: ActiveLinkFault, pair: Pair) -> LinkFault:
@@ -183,7 +183,7 @@ class LinkProxy(msgspec.Struct, frozen=True):
         return frozenset(pair for caller in self.callers for pair in ((caller, self.dst), (self.dst, caller)))
 
 
-def proxied(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
+def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
     """Return one proxy per link and destination server, so that each fails separately. None leads to its source."""
     ends = ((link, end) for link in links for end in _ends(link.dst, groups) if end[2] != link.src)
     return tuple(
@@ -215,7 +215,7 @@ def breakable_pairs(
     links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
 ) -> Iterator[Pair]:
     """Yield every directed pair whose link supports faults."""
-    for one in proxied(links, groups):
+    for one in plan_proxies(links, groups):
         yield from one.pairs
     for group in peers:
         yield from ((a, b) for a in groups[group] for b in groups[group] if a != b)

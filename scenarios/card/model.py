@@ -15,7 +15,7 @@ from typing import Literal
 
 import msgspec
 
-from cluster.commands.spelling import ON_OFF_WORDS, chosen_of, named
+from cluster.commands.spelling import ON_OFF_WORDS, match_name, match_value
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml
@@ -25,11 +25,11 @@ from scenarios.card.aliases import apply_aliases, restore_key, standard_value
 from scenarios.card.backends import GROUPS, Backend, backend_errors, replicas, server_count_errors, server_names
 from scenarios.card.demo import Demo, demo_errors
 from scenarios.card.diagnoses import Diagnosis, diagnosis_errors, from_right_and_wrong
-from scenarios.card.faults import CardNames, Fault, fault_errors, split_by_target
+from scenarios.card.faults import Fault, SpecNames, fault_errors, split_by_target
 from scenarios.card.links import Link
 from scenarios.card.matrix import Matrix, matrix_errors
 from scenarios.card.numbers import number_errors
-from scenarios.card.parts import Part, length_errors, unknown_setting_error
+from scenarios.card.parts import Part, duration_errors, unknown_setting_error
 from scenarios.card.positions import allowed_values, line_of
 from scenarios.card.processes import Proc, numbered_processes, proc_errors, process_count_errors
 from scenarios.card.view import View, Window, view_errors
@@ -43,7 +43,7 @@ _SWITCHES = ({"off", "on"}, {"no", "yes"})
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
-class Head(Part, frozen=True):
+class ScenarioInfo(Part, frozen=True):
     """The `[scenario]` table.
 
     Attributes:
@@ -81,7 +81,7 @@ class SeedRow(Part, frozen=True):
     real_world: tuple[str, ...]
 
 
-class Toggle(Part, frozen=True):
+class SettingSpec(Part, frozen=True):
     """A `[[toggle]]` table: one setting, with its values in the broken and fixed (`canonical`) variants.
 
     Attributes:
@@ -117,7 +117,7 @@ class Conflict(Part, frozen=True):
     why: str
 
 
-class Rule(Part, frozen=True):
+class VerdictRule(Part, frozen=True):
     """The `[verdict]` table.
 
     Attributes:
@@ -192,19 +192,19 @@ class Drill(Part, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, right=self.root_cause.text, wrong=wrong)
 
 
-class Card(Part, frozen=True, kw_only=True):
+class IncidentSpec(Part, frozen=True, kw_only=True):
     """A complete incident spec."""
 
-    scenario: Head
+    scenario: ScenarioInfo
     seed: SeedRow
     proc: tuple[Proc, ...]
     backend: dict[str, Backend] = msgspec.field(default_factory=dict)
     link: tuple[Link, ...] = ()
-    toggle: tuple[Toggle, ...]
+    toggle: tuple[SettingSpec, ...]
     conflict: tuple[Conflict, ...] = ()
     matrix: Matrix | None = None
     fault: tuple[Fault, ...] = ()
-    verdict: Rule
+    verdict: VerdictRule
     observable: tuple[Observable, ...] = ()
     view: View = View()
     window: Window | None = None
@@ -216,7 +216,7 @@ class Card(Part, frozen=True, kw_only=True):
     def slug(self) -> str:
         return self.scenario.slug
 
-    def toggles(self, variant: str) -> dict[str, str]:
+    def variant_settings(self, variant: str) -> dict[str, str]:
         """Return the value of each setting in a variant, "broken" or "canonical"."""
         return {toggle.name: getattr(toggle, variant) for toggle in self.toggle}
 
@@ -229,7 +229,7 @@ class Card(Part, frozen=True, kw_only=True):
 # ---- parsing and validation
 
 
-def read_card(text: str, file: str) -> Card:
+def parse_spec(text: str, file: str) -> IncidentSpec:
     """Parse and validate a spec. Raise `UsageError` with all errors that one pass can find, one per line."""
     try:
         document = parse_toml(text)
@@ -239,7 +239,7 @@ def read_card(text: str, file: str) -> Card:
         raise _spec_error(errors, text, file)
     renamed = apply_aliases(document)
     try:
-        card = msgspec.convert(document, Card)
+        card = msgspec.convert(document, IncidentSpec)
     except msgspec.ValidationError as error:
         raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
     # The counts come first: every other check builds a name for each process and server.
@@ -272,7 +272,7 @@ def _error_with_key_first(error: str) -> str:
     what, _, at = error.partition(" - at `$")
     key = at.removesuffix("`").removeprefix(".")
     value = _NOT_ONE_OF.match(what)
-    known = [*map(standard_value, allowed_values(Card, key))] if value is not None else []
+    known = [*map(standard_value, allowed_values(IncidentSpec, key))] if value is not None else []
     offer = (
         f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}"
         if value is not None and known
@@ -281,7 +281,7 @@ def _error_with_key_first(error: str) -> str:
     return f"{key or 'the file'}: {what[0].lower()}{what[1:]}{offer}"
 
 
-def _time_errors(head: Head) -> Iterator[str]:
+def _time_errors(head: ScenarioInfo) -> Iterator[str]:
     if not 0 < head.duration_s <= 600:
         yield f"scenario.duration_s: expected more than 0 and at most 600, not {head.duration_s:g}"
     if not all(0 <= usual_s <= head.duration_s for usual_s in head.usual_s):
@@ -292,7 +292,7 @@ def _time_errors(head: Head) -> Iterator[str]:
         yield f"scenario.core_share: expected 0 to 1, not {head.core_share:g}"
 
 
-def _errors(card: Card) -> Iterator[str]:
+def _errors(card: IncidentSpec) -> Iterator[str]:
     if not _SLUG.match(card.slug):
         yield f"scenario.slug: invalid slug {card.slug!r}; expected words of a-z and 0-9 joined by '-'"
     yield from _time_errors(card.scenario)
@@ -327,8 +327,8 @@ def _errors(card: Card) -> Iterator[str]:
         yield from fault_errors(f"fault[{i}]", fault, known)
 
 
-def _known_names(card: Card) -> CardNames:
-    return CardNames(
+def _known_names(card: IncidentSpec) -> SpecNames:
+    return SpecNames(
         processes=frozenset(proc.name for proc in numbered_processes(card.proc)),
         numbered=_numbered(card),
         groups={name: server_names(name, backend) for name, backend in card.backend.items()},
@@ -340,7 +340,7 @@ def _known_names(card: Card) -> CardNames:
     )
 
 
-def _numbered(card: Card) -> dict[str, tuple[str, ...]]:
+def _numbered(card: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Return the process names of each `[[proc]]` that has a `count`."""
     return {proc.name: proc.names for proc in card.proc if proc.count}
 
@@ -353,7 +353,7 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
         seen.setdefault(name, i)
 
 
-def _toggle_errors(key: str, toggle: Toggle, seed: SeedRow) -> Iterator[str]:
+def _toggle_errors(key: str, toggle: SettingSpec, seed: SeedRow) -> Iterator[str]:
     switches = {value for value in toggle.values if value.strip().lower() in ON_OFF_WORDS}
     if len(switches) == 2 and switches not in _SWITCHES:
         yield f"{key}.values: values are compared literally; use off and on, not {' and '.join(sorted(switches))}"
@@ -369,7 +369,7 @@ def _toggle_errors(key: str, toggle: Toggle, seed: SeedRow) -> Iterator[str]:
                 yield f"{key}.{field}: {text!r} is not listed in [seed]{did_you_mean(text, known)}"
 
 
-def _setting_errors(card: Card) -> Iterator[str]:
+def _setting_errors(card: IncidentSpec) -> Iterator[str]:
     """Validate the references to settings in the matrix, the backends and the conflicts."""
     known = card.settings
     toggles = {toggle.name: toggle.values for toggle in card.toggle}
@@ -382,7 +382,7 @@ def _setting_errors(card: Card) -> Iterator[str]:
                 yield unknown_setting_error(f"conflict[{i}].toggles", setting, known)
 
 
-def _link_errors(key: str, link: Link, card: Card, processes: Collection[str]) -> Iterator[str]:
+def _link_errors(key: str, link: Link, card: IncidentSpec, processes: Collection[str]) -> Iterator[str]:
     if link.when and link.when not in card.settings:
         yield unknown_setting_error(f"{key}.when", link.when, card.settings)
     followers = {server for name, backend in card.backend.items() for server in replicas(name, backend)}
@@ -397,13 +397,13 @@ def _link_errors(key: str, link: Link, card: Card, processes: Collection[str]) -
         suggestion = did_you_mean(link.dst, known)
         yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{suggestion}"
     for name in ("delay_ms", "jitter_ms"):
-        yield from length_errors(f"{key}.{name}", getattr(link, name), card.toggles("broken"))
+        yield from duration_errors(f"{key}.{name}", getattr(link, name), card.variant_settings("broken"))
 
 
 # ---- applying settings
 
 
-def card_for_toggles(card: Card, toggles: Mapping[str, str]) -> Card:
+def spec_for_settings(card: IncidentSpec, toggles: Mapping[str, str]) -> IncidentSpec:
     """Return the spec without the processes and links that these settings disable."""
     settings = {"", *(f"{name}={value}" for name, value in toggles.items())}
     absent = {proc.name for proc in card.proc if proc.when not in settings}
@@ -411,15 +411,15 @@ def card_for_toggles(card: Card, toggles: Mapping[str, str]) -> Card:
     return msgspec.structs.replace(card, proc=tuple(proc for proc in card.proc if proc.name not in absent), link=links)
 
 
-def without_faults(card: Card) -> Card:
+def without_faults(card: IncidentSpec) -> IncidentSpec:
     """Return the spec without its faults, and with each process's `calm` arguments applied."""
     procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in card.proc)
     return msgspec.structs.replace(card, fault=(), proc=procs)
 
 
-def choose(card: Card, variant: str, settings: Iterable[str]) -> dict[str, str]:
+def resolve_settings(card: IncidentSpec, variant: str, settings: Iterable[str]) -> dict[str, str]:
     """Return the variant's settings with `NAME=VALUE` overrides. Raise `UsageError` if any is invalid or conflicts."""
-    toggles = card.toggles(variant) | dict(setting(card, text) for text in settings)
+    toggles = card.variant_settings(variant) | dict(parse_setting(card, text) for text in settings)
     for conflict in card.conflict:
         if conflict.toggles.items() <= toggles.items():
             raise UsageError(
@@ -428,21 +428,21 @@ def choose(card: Card, variant: str, settings: Iterable[str]) -> dict[str, str]:
     return toggles
 
 
-def setting(card: Card, text: str) -> tuple[str, str]:
+def parse_setting(card: IncidentSpec, text: str) -> tuple[str, str]:
     """Parse `Fencing = ON` into ("fencing", "on"). Raise `UsageError` for an unknown setting or value."""
     given, equals, wanted = text.partition("=")
     if not equals or not given.strip():
         raise UsageError(f"--set {text}: expected SETTING=VALUE")
     by_name = {toggle.name: toggle for toggle in card.toggle}
-    name = named(given, by_name)
+    name = match_name(given, by_name)
     if name is None:
         raise UsageError(
             f"{card.slug} has no setting {given!r}{did_you_mean(given, by_name)}; settings: {', '.join(by_name)}"
         )
     toggle = by_name[name]
-    if (refused := named(wanted, toggle.refused)) is not None:
+    if (refused := match_name(wanted, toggle.refused)) is not None:
         raise UsageError(f"{name}={refused} is not supported: {toggle.refused[refused]}")
-    value = toggle.formerly.get(wanted.strip().lower()) or chosen_of(wanted, toggle.values)
+    value = toggle.formerly.get(wanted.strip().lower()) or match_value(wanted, toggle.values)
     if value is None:
         raise UsageError(
             f"{name}={wanted}: expected one of {', '.join(toggle.values)}{did_you_mean(wanted, toggle.values)}"
@@ -450,16 +450,16 @@ def setting(card: Card, text: str) -> tuple[str, str]:
     return name, value
 
 
-def with_hot_toggle(card: Card, toggles: Mapping[str, str], name: str, value: str) -> dict[str, str]:
+def with_live_setting(card: IncidentSpec, toggles: Mapping[str, str], name: str, value: str) -> dict[str, str]:
     """Return a running incident's settings with one changed. Raise `UsageError` if it is invalid or not live."""
-    after = choose(card, "broken", (f"{other}={now}" for other, now in {**toggles, name: value}.items()))
+    after = resolve_settings(card, "broken", (f"{other}={now}" for other, now in {**toggles, name: value}.items()))
     if not next(toggle for toggle in card.toggle if toggle.name == name).hot:
         live = ", ".join(toggle.name for toggle in card.toggle if toggle.hot) or "none"
         raise UsageError(f"{name} cannot be changed during a run; live settings: {live}")
     return after
 
 
-def holds(when: str, toggles: Mapping[str, str]) -> bool:
+def condition_holds(when: str, toggles: Mapping[str, str]) -> bool:
     """Return whether the condition `SETTING=VALUE` holds. An empty condition always does."""
     name, _, value = when.partition("=")
     return not when or toggles[name] == value

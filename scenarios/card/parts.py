@@ -19,7 +19,7 @@ _ON = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
 _PRODUCT = re.compile(r"([a-z_]+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 
-Length = str | float  # a duration in milliseconds; see the module docstring
+DurationSpec = str | float  # a duration in milliseconds; see the module docstring
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -52,7 +52,7 @@ def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str
     return f"{key}: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, known)}"
 
 
-def length_errors(key: str, length: Length, toggles: Container[str]) -> Iterator[str]:
+def duration_errors(key: str, length: DurationSpec, toggles: Container[str]) -> Iterator[str]:
     """Yield an error if a duration is invalid. An empty duration is valid."""
     if isinstance(length, str):
         product = _PRODUCT.match(length)
@@ -63,7 +63,7 @@ def length_errors(key: str, length: Length, toggles: Container[str]) -> Iterator
         yield f"{key}: expected a number, a setting whose name ends in _ms, or 'SETTING * NUMBER', not {length!r}"
 
 
-def length_ms(length: Length, toggles: Mapping[str, str], scale: float) -> float:
+def duration_ms(length: DurationSpec, toggles: Mapping[str, str], scale: float) -> float:
     """Evaluate a validated duration such as `ttl_ms * 2.5` with a run's settings and time scale."""
     if not isinstance(length, str):
         return length * scale

@@ -16,7 +16,7 @@ import msgspec
 from scenarios.card.diagnoses import split_reason
 
 if TYPE_CHECKING:  # the dashboard imports this module before its first frame, and must not load the spec parser
-    from scenarios.card.model import Card
+    from scenarios.card.model import IncidentSpec
 
 HARMFUL_MAX = 2
 
@@ -52,7 +52,7 @@ def letter_of(place: int) -> str:
     return "abcdefgh"[place]
 
 
-def questions(card: Card) -> Questions:
+def build_questions(card: IncidentSpec) -> Questions:
     """Build the questions. The remedies are one fix, at most one partial mitigation, and a few harmful actions."""
     drill = card.drill
     causes = tuple(Answer(one.text, one.right, one.why_not) for one in drill.diagnosis)

@@ -157,7 +157,7 @@ class View(_Part, frozen=True):
     curve: tuple[Curve, ...] = ()
 
 
-def rule_in_words(view: View, rule: str) -> str:
+def rule_display_name(view: View, rule: str) -> str:
     """Return the display name of a violation rule."""
     return view.rules.get(rule, rule.replace("_", " "))
 
@@ -211,25 +211,25 @@ def column_part_for(column: Column, file: str, kind: str, line: dict[str, Any]) 
     """Return the column or the stage of it that matches a record, or None."""
     for part in parts(column):
         source = read_source(part.of)
-        selected = (source.kind == kind and source.is_of(file)) or takes_value_back(column, kind)
+        selected = (source.kind == kind and source.is_of(file)) or retracts_value(column, kind)
         if selected and meets_conditions(part, line):
             return part
     return None
 
 
-def takes_value_back(column: Column, kind: str) -> bool:
+def retracts_value(column: Column, kind: str) -> bool:
     """Return whether records of this kind retract a value of the column (see `Column.until`)."""
     return any(read_source(text).kind == kind for text in column.until)
 
 
-def said(stage: Stage, line: dict[str, Any]) -> str:
+def stage_text(stage: Stage, line: dict[str, Any]) -> str:
     """Return the stage's text with the record's fields filled in."""
-    return _FIELD.sub(lambda name: words(field(line, name[1])), stage.says)
+    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.says)
 
 
 def stage_value(stage: Stage, line: dict[str, Any]) -> str | None:
     """Return the stage's `value` with the record's fields filled in, or None if it has none."""
-    return _FIELD.sub(lambda name: words(field(line, name[1])), stage.value) if stage.value else None
+    return _FIELD.sub(lambda name: format_value(field(line, name[1])), stage.value) if stage.value else None
 
 
 def field(line: dict[str, Any], name: str) -> Any:
@@ -245,9 +245,9 @@ def _payload(line: dict[str, Any]) -> dict[str, Any]:
     return inner if isinstance(inner, dict) else {}
 
 
-def words(value: object) -> str:
+def format_value(value: object) -> str:
     """Format a value for display and comparison. List items are joined by spaces."""
-    return " ".join(map(words, value)) if isinstance(value, list | tuple) else str(value)
+    return " ".join(map(format_value, value)) if isinstance(value, list | tuple) else str(value)
 
 
 def meets_conditions(column: Column | Stage | Curve, line: dict[str, Any]) -> bool:
@@ -257,7 +257,8 @@ def meets_conditions(column: Column | Stage | Curve, line: dict[str, Any]) -> bo
     refers to the payload.
     """
     return all(
-        words(field(line, name)) == wanted or (name in (payload := _payload(line)) and words(payload[name]) == wanted)
+        format_value(field(line, name)) == wanted
+        or (name in (payload := _payload(line)) and format_value(payload[name]) == wanted)
         for name, wanted in column.where.items()
     )
 
@@ -268,14 +269,14 @@ def read_measure(column: Column) -> tuple[str, str]:
     return (verb, name) if name or verb == "count" else ("newest", verb)
 
 
-def holds(test: str, value: object) -> bool:
+def evaluate_test(test: str, value: object) -> bool:
     """Apply a test such as `> 1` to a value. Non-numbers support only `==` and `!=`. An empty test is false."""
     match = TEST.match(test)
     if match is None:
         return False
     operator = match[1]
     wanted = match[2]
-    text = words(value)
+    text = format_value(value)
     try:
         left = float(text)
         right = float(wanted)

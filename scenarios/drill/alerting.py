@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.records.outcome import AlertFired
-from scenarios.verdict.figures import Watch, read_record
+from scenarios.verdict.figures import AlertEvaluator, read_record
 from scenarios.watch.messages import RecordLines
 
 
@@ -19,11 +19,11 @@ class AlertMonitor:
         baselines: The value of each alert's measure in the last baseline batch.
     """
 
-    def __init__(self, card: Card, scale: float, page: Callable[[AlertFired], None]) -> None:
+    def __init__(self, card: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
         self._rules = card.drill.alert
         self._scale = scale
         self._page = page
-        self._evaluators: list[Watch] = []
+        self._evaluators: list[AlertEvaluator] = []
         self._ended_ns = 0
         self.baselines: dict[str, float] = {}
 
@@ -33,7 +33,9 @@ class AlertMonitor:
         self._ended_ns = 0
 
     def start_workload(self, at_ns: int) -> None:
-        self._evaluators = [Watch(rule, at_ns, self._scale, rule.baseline(self.baselines)) for rule in self._rules]
+        self._evaluators = [
+            AlertEvaluator(rule, at_ns, self._scale, rule.baseline(self.baselines)) for rule in self._rules
+        ]
 
     def end_workload(self, at_ns: int) -> None:
         self._ended_ns = at_ns
@@ -44,7 +46,7 @@ class AlertMonitor:
         for line in records.lines:
             record = read_record(folder, name.removesuffix(".jsonl"), line)
             for evaluator in self._evaluators:
-                evaluator.take(record)
+                evaluator.add(record)
 
     def check(self, now_ns: int, *, complete: bool = False) -> None:
         """Evaluate the rules at `now_ns`. `complete` means that no more records will arrive.
@@ -52,7 +54,7 @@ class AlertMonitor:
         The time is capped at the end of the workload, after which every process is silent.
         """
         for evaluator in self._evaluators:
-            alert = evaluator.look(min(now_ns, self._ended_ns or now_ns), over=complete)
+            alert = evaluator.check(min(now_ns, self._ended_ns or now_ns), over=complete)
             if alert is not None:
                 self._page(alert)
 
@@ -62,7 +64,9 @@ class AlertMonitor:
         Call this after the last record, which can arrive after the end of the workload.
         """
         if baseline:
-            values = ((evaluator.alert.measure, evaluator.figure(self._ended_ns)) for evaluator in self._evaluators)
+            values = (
+                (evaluator.alert.measure, evaluator.metric_value(self._ended_ns)) for evaluator in self._evaluators
+            )
             self.baselines = {measure: value for measure, value in values if value is not None}
         elif self._ended_ns:
             self.check(self._ended_ns, complete=True)

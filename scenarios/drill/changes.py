@@ -6,14 +6,16 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
-from scenarios.drill.scoring import Done, Played
+from scenarios.drill.scoring import ActionRecord, BatchResult
 from scenarios.drill.seen import Change
 
 # The start time of a batch and its settings.
 Settings = tuple[float, Mapping[str, str]]
 
 
-def changes(batches: Sequence[Played], deeds: Sequence[Done], at_work: Settings | None = None) -> tuple[Change, ...]:
+def list_changes(
+    batches: Sequence[BatchResult], deeds: Sequence[ActionRecord], at_work: Settings | None = None
+) -> tuple[Change, ...]:
     """List all changes in time order. `at_work` describes the batch that is still running, if any.
 
     A setting that differs from the previous batch is attributed to a release unless the trainee set it.

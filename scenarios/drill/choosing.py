@@ -11,23 +11,25 @@ from itertools import count
 from zlib import crc32
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card
-from scenarios.drill.history import Saved, next_due_incident
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.history import SavedDrill, next_due_incident
 
 SEEDS = 2**32
 
 
-def drawn_incident(cards: Sequence[Card], seed: int, drills: Sequence[Saved] = (), now_s: float = 0.0) -> Card:
+def pick_incident(
+    cards: Sequence[IncidentSpec], seed: int, drills: Sequence[SavedDrill] = (), now_s: float = 0.0
+) -> IncidentSpec:
     """Pick an incident from the seed. Incidents that are due for practice according to `drills` come first."""
     return next_due_incident(cards, drills, now_s, crc32(str(seed).encode()))
 
 
-def seed_for(slug: str, cards: Sequence[Card], first: int) -> int:
+def seed_for(slug: str, cards: Sequence[IncidentSpec], first: int) -> int:
     """Return the first seed, counting from `first`, that picks the incident `slug` from `cards`."""
-    return next(seed % SEEDS for seed in count(first) if drawn_incident(cards, seed % SEEDS).slug == slug)
+    return next(seed % SEEDS for seed in count(first) if pick_incident(cards, seed % SEEDS).slug == slug)
 
 
-def of_family(cards: Sequence[Card], words: str) -> list[Card]:
+def filter_by_family(cards: Sequence[IncidentSpec], words: str) -> list[IncidentSpec]:
     """Return the incidents of the one family whose name contains `words`. Raise `UsageError` if not exactly one."""
     families = dict.fromkeys(card.scenario.family for card in cards)
     meant = [family for family in families if words.strip() and words.strip().lower() in family.lower()]

@@ -6,10 +6,10 @@ The functions are pure. The commands are those of `drill --lines` and of scripts
 from __future__ import annotations
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card
-from scenarios.drill.deeds import VERBS, command_name, read_deed, stored_verb
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.deeds import VERBS, command_name, parse_action, stored_verb
 from scenarios.drill.plan import Plan
-from scenarios.drill.scoring import HINT_COSTS
+from scenarios.drill.scoring import HINT_COST
 
 USAGES = {
     "ack": "ack: acknowledge the page",
@@ -22,7 +22,7 @@ USAGES = {
     "causes": "causes: list the possible root causes",
     "diagnose": "diagnose CAUSE: choose the root cause by letter, ID or a unique phrase",
     "note": "note TEXT: write the summary for the post-mortem",
-    "hint": f"hint: show the next hint (costs {HINT_COSTS} points)",
+    "hint": f"hint: show the next hint (costs {HINT_COST} points)",
     "settings": "settings: list the service settings and their values",
     "mitigate": "mitigate SETTING VALUE: change a setting",
     "restart": "restart PROCESS: restart a process in the running batch",
@@ -30,7 +30,9 @@ USAGES = {
 }
 
 
-def offers(text: str, card: Card, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]) -> tuple[str, ...]:
+def complete_line(
+    text: str, card: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
+) -> tuple[str, ...]:
     """Return the completed command lines that start with `text`."""
     verb, space, rest = text.partition(" ")
     if not space:
@@ -47,7 +49,7 @@ def offers(text: str, card: Card, plan: Plan, processes: tuple[str, ...], files:
     return tuple(f"{verb} {word}" for word in known.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower()))
 
 
-def explained(text: str, card: Card, plan: Plan) -> tuple[str, ...]:
+def explain_line(text: str, card: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     """Return help lines for `text`: the action that it would perform, or its usage if it is incomplete."""
     verb, _, rest = text.strip().partition(" ")
     name = command_name(verb)
@@ -57,7 +59,7 @@ def explained(text: str, card: Card, plan: Plan) -> tuple[str, ...]:
     if stored_verb(verb) not in VERBS or not rest:
         return (USAGES[name],)
     try:
-        deed = read_deed(text, card, plan.choices)
+        deed = parse_action(text, card, plan.choices)
     except UsageError as error:
         return (USAGES[name], str(error))
     return (f"{name} {deed.what}",)

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.drill.deeds import Deed, command_name
+from scenarios.drill.deeds import DrillAction, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
-from scenarios.drill.scoring import Done
+from scenarios.drill.scoring import ActionRecord
 
 COMPARISON = "one unmitigated batch will run for comparison"
 
@@ -53,7 +53,7 @@ class Console:
         observations = (*self._journal.observations, self._driver.observe())
         return tuple(dict.fromkeys(file for observation in observations for file in observation.files))
 
-    def perform(self, action: Deed) -> str:
+    def perform(self, action: DrillAction) -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         if action.verb == "status":
             return self.status
@@ -70,10 +70,10 @@ class Console:
             action = replace(action, what=self._next_hint())
         elif action.verb == "pin":
             self._check_log_file(action.what)
-        self._journal.add_action(Done(self._journal.now_s(), action, effect))
+        self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect))
         return effect
 
-    def perform_scripted(self, action: Deed) -> None:
+    def perform_scripted(self, action: DrillAction) -> None:
         """Perform an action from a script. Errors are announced instead of raised, since a script cannot retry."""
         try:
             result = self.perform(action)

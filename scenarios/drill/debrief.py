@@ -12,21 +12,21 @@ from pathlib import Path
 from typing import NamedTuple
 
 from cluster.text.escaping import escape_markdown, markdown_code
-from scenarios.card.model import Card, Drill
-from scenarios.drill.changes import changes
+from scenarios.card.model import Drill, IncidentSpec
+from scenarios.drill.changes import list_changes
 from scenarios.drill.effects import SAME
-from scenarios.drill.history import Saved
+from scenarios.drill.history import SavedDrill
 from scenarios.drill.scoring import (
-    HINT_COSTS,
+    HINT_COST,
+    MAX_POINTS,
     PART_NAMES,
     SERVED_MIN,
-    WORTH,
-    Log,
-    Played,
+    BatchResult,
+    DrillLog,
     Score,
-    preventable,
-    state_of,
-    violations,
+    describe_batch,
+    format_violations,
+    preventable_batches,
 )
 from scenarios.records import HAND, Records, RecordsBroken
 from scenarios.records.outcome import AlertFired, fault_name
@@ -34,22 +34,22 @@ from scenarios.records.outcome import AlertFired, fault_name
 NO_ALERT = "no alert fired"
 
 
-def events(log: Log) -> list[tuple[float, str]]:
+def build_timeline(log: DrillLog) -> list[tuple[float, str]]:
     """Return the timeline as (seconds, text): pages, actions, batches, releases and instructor remarks."""
     found = [(alert.at_s, f"PAGE {alert.name}: {alert.says}") for alert in _pages(log)]
     found += [(done.at_s, done.description) for done in log.deeds]
-    found += [(batch.ended_s, f"batch {batch.number}: {state_of(batch)}") for batch in log.batches]
+    found += [(batch.ended_s, f"batch {batch.number}: {describe_batch(batch)}") for batch in log.batches]
     found += _releases(log)
     found += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
     return sorted(found, key=lambda event: event[0])
 
 
-def _releases(log: Log) -> Iterator[tuple[float, str]]:
+def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
     """Yield the releases of the change log, marked as unrelated to the incident or as its trigger."""
     harmless = {release.setting for release in log.plan.releases}
     struck_s = next((batch.began_s for batch in log.batches if batch.struck), None)
     harmful: dict[float, list[str]] = {}
-    for change in changes(log.batches, log.deeds):
+    for change in list_changes(log.batches, log.deeds):
         if change.author == "release" and change.text in harmless:
             yield change.at_s, f"release: {change.text} (unrelated to the incident)"
         elif change.author == "release":
@@ -58,7 +58,7 @@ def _releases(log: Log) -> Iterator[tuple[float, str]]:
         yield at_s, f"release: {', '.join(settings)}{' (triggered the incident)' if at_s == struck_s else ''}"
 
 
-def _pages(log: Log) -> Iterator[AlertFired]:
+def _pages(log: DrillLog) -> Iterator[AlertFired]:
     """Yield the alerts, skipping repeats of one alert unless a clean batch lies between them."""
     clean_s = [batch.ended_s for batch in log.batches if batch.clean]
     last: dict[str, float] = {}
@@ -68,13 +68,13 @@ def _pages(log: Log) -> Iterator[AlertFired]:
         last[alert.name] = alert.at_s
 
 
-def points(score: Score) -> str:
+def format_points(score: Score) -> str:
     """Format the points earned and available for each part of the score."""
-    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{worth}" for name, worth in WORTH.items()]
-    return " · ".join([*parts, f"hints −{HINT_COSTS * score.hints}"] if score.hints else parts)
+    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{worth}" for name, worth in MAX_POINTS.items()]
+    return " · ".join([*parts, f"hints −{HINT_COST * score.hints}"] if score.hints else parts)
 
 
-def evidence(log: Log) -> str:
+def describe_evidence(log: DrillLog) -> str:
     """Describe the pinned log files and the files that show the root cause."""
     pinned = dict.fromkeys(done.deed.what for done in log.deeds if done.deed.verb == "pin")
     shown_by = sorted({file for batch in log.batches if batch.struck for file in batch.shown_by if "/" in file})
@@ -82,16 +82,16 @@ def evidence(log: Log) -> str:
     return f"pinned {', '.join(pinned) or 'nothing'}{shown}"
 
 
-def telltale_sentence(card: Card) -> str:
+def describe_key_signal(card: IncidentSpec) -> str:
     return f"Key signal: {' '.join(card.drill.telltale.split())}."
 
 
-def why_not(card: Card, answer_id: str) -> str:
+def why_not(card: IncidentSpec, answer_id: str) -> str:
     """Return the spec's reason why an answer is wrong, or "". In older drills the id is the answer's wording."""
     return next((one.why_not for one in card.drill.diagnosis if answer_id in (one.id, *one.formerly, one.text)), "")
 
 
-def settings_changed(log: Log, card: Card) -> list[str]:
+def settings_changed(log: DrillLog, card: IncidentSpec) -> list[str]:
     """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
     helps = {toggle.name: toggle.help for toggle in card.toggle}
     last = {done.deed.what.partition("=")[0]: done.deed.what for done in log.deeds if done.deed.verb == "set"}
@@ -115,14 +115,14 @@ class Effect(NamedTuple):
     served_after: float = 1.0
 
     @property
-    def told(self) -> str:
+    def description(self) -> str:
         """The effect as text, such as `7 → 0 violations`, with the served shares if either is low."""
         if self.after is None:
             return "no later batch to measure"
         if self.before is None:
-            return f"{violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
+            return f"{format_violations(self.after)} afterwards{self._served(f'{self.served_after:.0%}')}"
         served = self._served(f"{self.served_before:.0%} → {self.served_after:.0%}")
-        return f"{self.before} → {violations(self.after)}{served}"
+        return f"{self.before} → {format_violations(self.after)}{served}"
 
     @property
     def helped(self) -> bool | None:
@@ -138,9 +138,9 @@ class Effect(NamedTuple):
         return f", {shares} served" if min(self.served_before, self.served_after) < SERVED_MIN else ""
 
 
-def effects(log: Log) -> list[Effect]:
+def measure_effects(log: DrillLog) -> list[Effect]:
     """Return the effect of each setting change, grouped by the first batch that ran with it."""
-    struck = [batch for batch in log.batches if batch.struck and not batch.strained]
+    struck = [batch for batch in log.batches if batch.struck and not batch.invalid]
     found: dict[int, Effect] = {}
     for done in (done for done in log.deeds if done.deed.verb == "set"):
         after = next((batch for batch in struck if batch.began_s >= done.in_force_s), None)
@@ -159,7 +159,7 @@ def effects(log: Log) -> list[Effect]:
     return list(found.values())
 
 
-def faults_of_batch(batch: Played) -> tuple[str, ...]:
+def faults_of_batch(batch: BatchResult) -> tuple[str, ...]:
     """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
     if not batch.run_dir:
         return ()
@@ -174,51 +174,51 @@ def faults_of_batch(batch: Played) -> tuple[str, ...]:
         return ()
 
 
-def harm_in_words(log: Log, score: Score, drill: Drill) -> str:
+def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
     """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
     harm = score.harm
     read_s = drill.par_detect_s * log.pars
     struck = [batch for batch in log.batches if batch.struck]
-    if struck and all(batch.strained for batch in struck):
+    if struck and all(batch.invalid for batch in struck):
         return "no affected batch could be scored"
     if not harm.share and not score.parts["harm"]:
-        return f"{violations(harm.count)}; the drill ended too early to score the impact"
+        return f"{format_violations(harm.count)}; the drill ended too early to score the impact"
     if not harm.share:
         why = f", not counted: their batches started before the {read_s:.0f} s ack target" if harm.count else ""
-        return f"{violations(harm.count)}{why}"
-    counted = preventable(log, drill)
+        return f"{format_violations(harm.count)}{why}"
+    counted = preventable_batches(log, drill)
     where = (
         f"batches that started after the {read_s:.0f} s ack target"
         if log.alerts
         else "all affected batches (no alert fired)"
     )
     what = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
-    return f"{violations(harm.count)}; {harm.share:.0%} {what} in {where}"
+    return f"{format_violations(harm.count)}; {harm.share:.0%} {what} in {where}"
 
 
-def notes(log: Log) -> str:
+def last_note(log: DrillLog) -> str:
     """Return the trainee's last note, or ""."""
     return next((done.deed.what for done in reversed(log.deeds) if done.deed.verb == "note"), "")
 
 
-def postmortem(drill: Saved, card: Card) -> str:
+def render_postmortem(drill: SavedDrill, card: IncidentSpec) -> str:
     """Render the post-mortem draft as Markdown."""
     return "\n".join(_postmortem(drill, card)) + "\n"
 
 
-def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
+def _postmortem(drill: SavedDrill, card: IncidentSpec) -> Iterator[str]:
     log = drill.log
     score = drill.score
     # The same batches that the score counts.
-    struck = [batch for batch in log.batches if batch.struck and batch.violations and not batch.strained]
+    struck = [batch for batch in log.batches if batch.struck and batch.violations and not batch.invalid]
     date = time.strftime("%Y-%m-%d", time.localtime(drill.at_s))
     yield f"# Post-mortem: {escape_markdown(card.scenario.title)}"
     yield f"\nDrill on {date} (level {log.plan.level}, seed {log.plan.seed}).\n"
-    yield f"## Summary\n\n{escape_markdown(notes(log)) or 'TODO: summarize the incident in two sentences.'}\n"
+    yield f"## Summary\n\n{escape_markdown(last_note(log)) or 'TODO: summarize the incident in two sentences.'}\n"
     yield "## Impact\n"
     where = f"{len(struck)} batch{'' if len(struck) == 1 else 'es'}"
     remediation = " Customer remediation is outstanding." if score.harm.count else ""
-    yield f"- {violations(score.harm.count)} in {where}.{remediation}"
+    yield f"- {format_violations(score.harm.count)} in {where}.{remediation}"
     paged = log.alerts[0] if log.alerts else None
     yield (
         f"- Detected by {escape_markdown(f'{paged.name}: {paged.says}')}.\n"
@@ -226,15 +226,15 @@ def _postmortem(drill: Saved, card: Card) -> Iterator[str]:
         else f"- {NO_ALERT.capitalize()}.\n"
     )
     yield "## Timeline\n\n| Time | Event |\n|---|---|"
-    yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in events(log))
-    cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {telltale_sentence(card)}"
+    yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in build_timeline(log))
+    cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {describe_key_signal(card)}"
     yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
     if score.diagnosis and not score.right:
         reason = why_not(card, score.diagnosis_id)
         aside = f" ({escape_markdown(reason)})" if reason else ""
         yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
     yield "## Response score\n"
-    yield from (f"- {part} points" for part in points(score).split(" · "))
+    yield from (f"- {part} points" for part in format_points(score).split(" · "))
     yield "\n## Action items\n"
     yield from (f"- [x] {change}" for change in settings_changed(log, card))
     yield from (f"- [ ] {escape_markdown(action)}" for action in card.drill.right_actions)

@@ -22,12 +22,12 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from cluster.commands.quantities import read_duration
-from cluster.commands.spelling import named
+from cluster.commands.spelling import match_name
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from scenarios.card.backends import server_names
-from scenarios.card.model import Card, setting
+from scenarios.card.model import IncidentSpec, parse_setting
 from scenarios.card.view import KINDS
 from scenarios.drill.plan import Choice
 
@@ -53,7 +53,7 @@ _COMMENT = re.compile(r"(?:^|\s)#.*")
 _PIN = re.compile(rf"(?:{'|'.join(KINDS)})/[a-z][a-z0-9]*\Z")
 
 
-class Deed(msgspec.Struct, frozen=True):
+class DrillAction(msgspec.Struct, frozen=True):
     """A command of the trainee.
 
     Attributes:
@@ -74,7 +74,7 @@ class Deed(msgspec.Struct, frozen=True):
             force_setattr(self, "answer_id", self.what)
 
 
-class WrongDeed(UsageError):
+class InvalidAction(UsageError):
     """An invalid command. `column` is the 1-based position of the error in its line."""
 
     def __init__(self, text: str, column: int) -> None:
@@ -93,23 +93,23 @@ def command_name(word: str) -> str:
     return _COMMAND_NAMES.get(verb, verb)
 
 
-def read_deeds(text: str, name: str, card: Card, choices: Sequence[Choice]) -> tuple[Deed, ...]:
+def parse_drill_script(text: str, name: str, card: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
     """Parse the script `name` and sort its actions by time. Raise `UsageError` with one line per invalid command."""
-    actions = list[Deed]()
+    actions = list[DrillAction]()
     errors = list[str]()
     for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
         command = _COMMENT.sub("", line)
         if command.strip():
             try:
-                actions.append(read_deed(command, card, choices, scripted=True))
-            except WrongDeed as error:
+                actions.append(parse_action(command, card, choices, scripted=True))
+            except InvalidAction as error:
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
         raise UsageError("\n".join(errors))
     return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
-def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: bool = False) -> Deed:
+def parse_action(line: str, card: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
@@ -125,10 +125,10 @@ def read_deed(line: str, card: Card, choices: Sequence[Choice], *, scripted: boo
         part = "rest"
         if verb == "diagnose":
             choice = _select_choice(match["rest"] or "", choices, scripted=scripted)
-            return Deed(verb, choice.text, at_s, batch, choice.id)
-        return Deed(verb, _ARGUMENT_READERS[verb](match["rest"] or "", card), at_s, batch)
+            return DrillAction(verb, choice.text, at_s, batch, choice.id)
+        return DrillAction(verb, _ARGUMENT_READERS[verb](match["rest"] or "", card), at_s, batch)
     except UsageError as error:
-        raise WrongDeed(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
+        raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
 
 def _parse_schedule(word: str, time: str | None) -> tuple[float, int]:
@@ -148,13 +148,13 @@ def _parse_seconds(text: str) -> float:
     return after_us / SECOND
 
 
-def _no_argument(rest: str, card: Card) -> str:
+def _no_argument(rest: str, card: IncidentSpec) -> str:
     if rest:
         raise UsageError(f"unexpected argument {rest!r}: this command takes none")
     return ""
 
 
-def _parse_log_file(rest: str, card: Card) -> str:
+def _parse_log_file(rest: str, card: IncidentSpec) -> str:
     """Parse the name of a log file, with or without `.jsonl`."""
     file = rest.removesuffix(".jsonl")
     if not _PIN.match(file):
@@ -188,33 +188,33 @@ def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> C
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
 
 
-def _parse_note(rest: str, card: Card) -> str:
+def _parse_note(rest: str, card: IncidentSpec) -> str:
     text = " ".join(rest.strip('"“”').split())
     if not text:
         raise UsageError("note: expected a one-sentence summary of the incident")
     return text
 
 
-def _parse_setting(rest: str, card: Card) -> str:
+def _parse_setting(rest: str, card: IncidentSpec) -> str:
     """Parse `SETTING VALUE`. Errors reveal no more than the `settings` command, since the drill may be blind."""
     text, _, value = rest.replace("=", " ").partition(" ")
     adjustable = tuple(toggle for toggle in card.toggle if not toggle.staged)
     names = [toggle.name for toggle in adjustable]
-    if (name := named(text, names)) is None:
+    if (name := match_name(text, names)) is None:
         problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
         raise UsageError(f"{problem}; choose from {', '.join(names)}")
-    return "=".join(setting(msgspec.structs.replace(card, toggle=adjustable), f"{name}={value.strip()}"))
+    return "=".join(parse_setting(msgspec.structs.replace(card, toggle=adjustable), f"{name}={value.strip()}"))
 
 
-def _parse_process(rest: str, card: Card) -> str:
-    known = processes_of(card)
+def _parse_process(rest: str, card: IncidentSpec) -> str:
+    known = visible_processes(card)
     if rest not in known:
         problem = f"unknown process {rest!r}{did_you_mean(rest, known)}" if rest else "expected a process"
         raise UsageError(f"{problem}; choose from {', '.join(known)}")
     return rest
 
 
-def processes_of(card: Card) -> tuple[str, ...]:
+def visible_processes(card: IncidentSpec) -> tuple[str, ...]:
     """Return the processes and backend servers that an operator can see. Link proxies are excluded."""
     return (
         *(proc.name for proc in card.proc),

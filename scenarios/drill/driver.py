@@ -11,10 +11,10 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
-from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.plan import Batch
-from scenarios.drill.scoring import Played
-from scenarios.drill.seen import SeenBatch
+from scenarios.drill.scoring import BatchResult
+from scenarios.drill.seen import BatchObservation
 
 # Receives the result of an injected fault once it is known.
 Answer = Callable[[str], None]
@@ -34,16 +34,16 @@ class Driver(Protocol):
     def start(self) -> AbstractAsyncContextManager[None]:
         """Return a context that keeps the service available for the whole drill."""
 
-    async def run_batch(self, batch: Batch) -> Played:
+    async def run_batch(self, batch: Batch) -> BatchResult:
         """Set the journal's `batch_began_s`, run the batch to its end and return its result."""
 
     async def unmitigated_violations(self) -> int:
         """Return the number of violations in an affected batch with no mitigation applied."""
 
-    def observe(self, *, live: bool = False) -> SeenBatch:
+    def observe(self, *, live: bool = False) -> BatchObservation:
         """Return what the trainee can see of the latest batch. With `live`, measure log gaps up to the present."""
 
-    def load_observation(self, batch: Played) -> SeenBatch:
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
 
     def change_setting(self, setting: str) -> str:
@@ -59,8 +59,8 @@ class Driver(Protocol):
         the debrief.
         """
 
-    def resume_state(self) -> Rest | None:
+    def resume_state(self) -> ResumeState | None:
         """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
 
-    def resume(self, checkpoint: TakenUp) -> None:
+    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore the driver's state from an interrupted drill."""

@@ -16,14 +16,14 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
-from scenarios.card.model import Card
-from scenarios.catalog import beside
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import incident_file
 from scenarios.drill.impact import Impact
 from scenarios.drill.scoring import SERVED_MIN
-from scenarios.lines import write_whole
+from scenarios.lines import write_atomically
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
-from scenarios.verdict.figures import measured
+from scenarios.verdict.figures import evaluate_metric
 
 FORMAT = 1
 SHIPPED = "effects.json"
@@ -38,7 +38,7 @@ class _Version(msgspec.Struct, frozen=True):
     format: int
 
 
-class Measured(msgspec.Struct, frozen=True):
+class Measurement(msgspec.Struct, frozen=True):
     """The result of one run. `served` is its completed work relative to the fixed variant, from 0 to 1."""
 
     settings: Settings
@@ -47,7 +47,7 @@ class Measured(msgspec.Struct, frozen=True):
     served: float
 
     @property
-    def cures(self) -> bool:
+    def is_fix(self) -> bool:
         return self.verdict == "PASS" and self.served >= SERVED_MIN
 
 
@@ -66,21 +66,21 @@ class Effects(msgspec.Struct, frozen=True):
     format: int
     slug: str
     seed: int
-    untouched: Measured
-    alone: tuple[Measured, ...]
+    untouched: Measurement
+    alone: tuple[Measurement, ...]
     cure: Settings
     here: bool = True
     harmless: Settings = ()
     again: tuple[int, ...] = ()
 
     @property
-    def unnoticed(self) -> Settings:
+    def neutral_settings(self) -> Settings:
         """The settings that alone change neither the violations nor the served share, and that the fix does not use."""
         fix_names = {setting.partition("=")[0] for setting in self.cure}
-        alone = (one for one in self.alone if self.of(one) is Impact.NONE and self._matches_unmitigated(one))
+        alone = (one for one in self.alone if self.classify(one) is Impact.NONE and self._matches_unmitigated(one))
         return tuple(one.settings[0] for one in alone if one.settings[0].partition("=")[0] not in fix_names)
 
-    def _matches_unmitigated(self, one: Measured) -> bool:
+    def _matches_unmitigated(self, one: Measurement) -> bool:
         least, most = self._noise_range
         before = self.untouched
         return (
@@ -95,9 +95,9 @@ class Effects(msgspec.Struct, frozen=True):
         untouched = (self.untouched.violations, *self.again)
         return min(untouched), max(untouched)
 
-    def of(self, one: Measured) -> Impact:
+    def classify(self, one: Measurement) -> Impact:
         """Classify the effect of a single setting."""
-        if one.cures:
+        if one.is_fix:
             return Impact.FIXES
         if {*one.settings} & {*self.cure}:
             return Impact.PART_OF_FIX
@@ -106,31 +106,31 @@ class Effects(msgspec.Struct, frozen=True):
             return Impact.WORSENS
         return Impact.MITIGATES if one.violations <= (1 - CHANGED) * max(1, least) else Impact.NONE
 
-    def why(self, one: Measured) -> str:
+    def describe_served(self, one: Measurement) -> str:
         """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
-        if self.of(one) is Impact.NONE or abs(one.served - self.untouched.served) <= SAME:
+        if self.classify(one) is Impact.NONE or abs(one.served - self.untouched.served) <= SAME:
             return ""
         return f"{one.served:.0%} served, {self.untouched.served:.0%} unmitigated"
 
 
-def served(card: Card, outcome: Outcome) -> float:
+def served_share(card: IncidentSpec, outcome: Outcome) -> float:
     """Return a run's completed work relative to the fixed variant, from 0 to 1. A run with ERROR counts as 1."""
     wanted = card.drill.served
     if wanted is None or outcome.verdict == "ERROR":
         return 1.0
-    return round(min(1.0, measured(wanted.measure, Records(Path(outcome.run_dir))) / wanted.cured), 3)
+    return round(min(1.0, evaluate_metric(wanted.measure, Records(Path(outcome.run_dir))) / wanted.cured), 3)
 
 
-def measured_of(card: Card, settings: Settings, outcome: Outcome) -> Measured:
-    return Measured(settings, outcome.verdict, outcome.violations.count, served(card, outcome))
+def measure_run(card: IncidentSpec, settings: Settings, outcome: Outcome) -> Measurement:
+    return Measurement(settings, outcome.verdict, outcome.violations.count, served_share(card, outcome))
 
 
-def canonical_settings(card: Card) -> Settings:
+def fixed_settings(card: IncidentSpec) -> Settings:
     """Return the settings that a trainee would have to change to reach the fixed variant."""
     return tuple(f"{one.name}={one.canonical}" for one in card.toggle if one.canonical != one.broken and not one.staged)
 
 
-def smallest_cure(settings: Settings, cures: Callable[[Settings], bool]) -> Settings:
+def find_minimal_fix(settings: Settings, cures: Callable[[Settings], bool]) -> Settings:
     """Reduce `settings` to a minimal fix, or return () if they do not fix the incident.
 
     A single sufficient setting is preferred. Otherwise settings are dropped one at a time while the rest still work.
@@ -150,24 +150,24 @@ def smallest_cure(settings: Settings, cures: Callable[[Settings], bool]) -> Sett
 def save(folder: Path, effects: Effects) -> Path:
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = folder / f"{effects.slug}.json"
-    write_whole(path, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
+    write_atomically(path, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
     return path
 
 
-def known(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
+def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
     """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
-    return _or_warning(lambda: read(folder, slug), warn) or _or_warning(lambda: shipped(slug), warn)
+    return _or_warning(lambda: read(folder, slug), warn) or _or_warning(lambda: load_shipped(slug), warn)
 
 
-def least_cure(slug: str, warn: Warn | None = None) -> Settings:
+def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
     """Return the minimal fix from the shipped effects, or nothing if none was measured."""
-    found = known(None, slug, warn)
+    found = load_effects(None, slug, warn)
     return found.cure if found is not None else ()
 
 
-def shipped(slug: str) -> Effects | None:
+def load_shipped(slug: str) -> Effects | None:
     """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
-    found = _read(beside(slug, SHIPPED))
+    found = _read(incident_file(slug, SHIPPED))
     return msgspec.structs.replace(found, here=False) if found is not None else None
 
 

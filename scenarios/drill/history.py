@@ -21,10 +21,10 @@ from cluster.runtime.platform import is_running
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.input_files import read_json, read_text
 from cluster.text.input_limits import DRILL_BYTES_MAX
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.drill.plan import LEVELS
-from scenarios.drill.scoring import WORTH, Log, Score, scored
-from scenarios.lines import write_whole
+from scenarios.drill.scoring import MAX_POINTS, DrillLog, Score, score_drill
+from scenarios.lines import write_atomically
 
 FORMAT = 1
 KEPT_MAX = 1_000
@@ -35,11 +35,11 @@ _OPEN = re.compile(r"-open-(\d{1,9})\.json\Z")
 WAIT_DAYS = (1, 3, 7, 21, 60)
 DUE_MAX = 3  # a longer list of due incidents discourages practice
 DAY_S = 86_400
-RESTS_S = 600.0  # how long an interrupted drill can be resumed
+RESUMABLE_S = 600.0  # how long an interrupted drill can be resumed
 _AT_S_MAX = 2**35  # the year 3058: later dates overflow the time functions of some platforms
 
 
-class Saved(msgspec.Struct, frozen=True):
+class SavedDrill(msgspec.Struct, frozen=True):
     """A drill as stored on disk.
 
     Attributes:
@@ -51,7 +51,7 @@ class Saved(msgspec.Struct, frozen=True):
     format: int
     at_s: float
     blind: bool
-    log: Log
+    log: DrillLog
     score: Score
     ended: bool = True
 
@@ -61,35 +61,35 @@ class Saved(msgspec.Struct, frozen=True):
         return self.ended and not self.score.unscored
 
     @property
-    def well(self) -> bool:
+    def succeeded(self) -> bool:
         """Whether the trainee finished, restored the service and found the root cause."""
         return self.ended and self.score.recovered and self.score.right
 
 
-class Rest(msgspec.Struct, frozen=True):
+class ResumeState(msgspec.Struct, frozen=True):
     """The state needed to resume a drill, besides its log. `quiet` holds the baseline of each alert's measure."""
 
     scale: float
     quiet: dict[str, float]
 
 
-class Unfinished(Saved, frozen=True):
+class Checkpoint(SavedDrill, frozen=True):
     """The checkpoint of a running drill. `rest` is None if the drill cannot be resumed."""
 
-    rest: Rest | None = None
+    rest: ResumeState | None = None
 
     @property
-    def rests_until_s(self) -> float:
+    def resumable_until_s(self) -> float:
         """The Unix time until which the drill can be resumed; 0 if it cannot."""
-        return self.at_s + RESTS_S if self.rest is not None else 0.0
+        return self.at_s + RESUMABLE_S if self.rest is not None else 0.0
 
 
-class TakenUp(msgspec.Struct, frozen=True):
+class ClaimedCheckpoint(msgspec.Struct, frozen=True):
     """A checkpoint that this process has claimed. `file` is where further checkpoints are written."""
 
     file: Path
-    log: Log
-    rest: Rest
+    log: DrillLog
+    rest: ResumeState
     blind: bool
 
 
@@ -97,7 +97,7 @@ class _Version(msgspec.Struct, frozen=True):
     format: int
 
 
-def save(folder: Path, drill: Saved) -> Path:
+def save(folder: Path, drill: SavedDrill) -> Path:
     """Save a drill, delete the oldest beyond `KEPT_MAX`, and return the path. Raise `EnvironmentFailed` on error."""
     path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
     write(path, drill)
@@ -106,31 +106,31 @@ def save(folder: Path, drill: Saved) -> Path:
     return path
 
 
-def write(path: Path, drill: Saved) -> None:
+def write(path: Path, drill: SavedDrill) -> None:
     """Write a drill atomically, creating its directory. Raise `EnvironmentFailed` on error."""
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
         raise EnvironmentFailed(f"cannot create {path.parent}: {error.strerror}") from error
-    write_whole(path, msgspec.json.format(msgspec.json.encode(drill), indent=1) + b"\n")
+    write_atomically(path, msgspec.json.format(msgspec.json.encode(drill), indent=1) + b"\n")
 
 
-def score_and_save(log: Log, card: Card, folder: Path | None, *, blind: bool) -> Saved:
+def score_and_save(log: DrillLog, card: IncidentSpec, folder: Path | None, *, blind: bool) -> SavedDrill:
     """Score a finished drill, and save it unless `folder` is None."""
-    drill = Saved(FORMAT, time.time(), blind, log, scored(log, card.drill))
+    drill = SavedDrill(FORMAT, time.time(), blind, log, score_drill(log, card.drill))
     if folder is not None:
         save(folder, drill)
     return drill
 
 
-def read(path: Path) -> Saved:
+def read(path: Path) -> SavedDrill:
     """Read a saved drill. Raise `UsageError` if the file is invalid or from a newer release."""
     text = read_text(str(path), DRILL_BYTES_MAX)
     try:
         version = decode_json(text, _Version).format
         if version > FORMAT:
             raise NewerFormat(str(path), "drill", version, FORMAT)
-        drill = decode_json(text, Saved)
+        drill = decode_json(text, SavedDrill)
     except DocumentError as error:
         raise UsageError(f"{error.location(str(path))}: not a saved drill: {error.reason}") from None
     if error_text := _invalid_field(drill):
@@ -138,7 +138,7 @@ def read(path: Path) -> Saved:
     return drill
 
 
-def _invalid_field(drill: Saved) -> str:
+def _invalid_field(drill: SavedDrill) -> str:
     """Describe the first field that has the right type but an impossible value. Return "" if there is none."""
     if not 0 <= drill.at_s <= _AT_S_MAX:
         return f"at_s is {drill.at_s:g}: expected seconds since 1970"
@@ -146,15 +146,15 @@ def _invalid_field(drill: Saved) -> str:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
     if drill.log.pars <= 0:
         return f"log.pars is {drill.log.pars:g}: expected more than 0"
-    return next((f"score.parts has no {part!r}" for part in WORTH if part not in drill.score.parts), "")
+    return next((f"score.parts has no {part!r}" for part in MAX_POINTS if part not in drill.score.parts), "")
 
 
-def kept(folder: Path | None) -> tuple[list[Saved], list[str]]:
+def load_all(folder: Path | None) -> tuple[list[SavedDrill], list[str]]:
     """Return the readable drills, oldest first, and one error message per unreadable file.
 
     Drills that are running, still resumable, or were interrupted before their first batch are omitted.
     """
-    found = list[Saved]()
+    found = list[SavedDrill]()
     errors = list[str]()
     for path in sorted(folder.glob("*.json")) if folder is not None else ():
         if _is_in_progress(path) or _read_resumable(path) is not None:
@@ -166,7 +166,7 @@ def kept(folder: Path | None) -> tuple[list[Saved], list[str]]:
     return sorted((drill for drill in found if drill.ended or drill.log.batches), key=lambda drill: drill.at_s), errors
 
 
-def resting(folder: Path | None) -> list[tuple[Path, Unfinished]]:
+def list_resumable(folder: Path | None) -> list[tuple[Path, Checkpoint]]:
     """Return the interrupted drills that can still be resumed, oldest first."""
     paths = sorted(folder.glob("*.json")) if folder is not None else []
     found = [
@@ -175,7 +175,7 @@ def resting(folder: Path | None) -> list[tuple[Path, Unfinished]]:
     return sorted(found, key=lambda one: one[1].at_s)
 
 
-def missed(folder: Path | None, seed: int | None) -> Unfinished | None:
+def find_expired(folder: Path | None, seed: int | None) -> Checkpoint | None:
     """Return the newest drill of the last 24 hours whose time to resume has expired, optionally by seed."""
     paths = folder.glob("*.json") if folder is not None else ()
     found = [
@@ -184,29 +184,31 @@ def missed(folder: Path | None, seed: int | None) -> Unfinished | None:
         if _OPEN.search(path.name) and not _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None
     ]
     over = [
-        drill for drill in found if drill.rest is not None and drill.rests_until_s <= time.time() < drill.at_s + DAY_S
+        drill
+        for drill in found
+        if drill.rest is not None and drill.resumable_until_s <= time.time() < drill.at_s + DAY_S
     ]
     return max(
         (drill for drill in over if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None
     )
 
 
-def state_of(folder: Path | None, seed: int) -> Literal["goes on", "rests", "over"]:
+def drill_state(folder: Path | None, seed: int) -> Literal["goes on", "rests", "over"]:
     """Return whether the drill with `seed` is running ("goes on"), resumable ("rests") or neither ("over")."""
     for path in folder.glob("*.json") if folder is not None else ():
         if _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None and drill.log.plan.seed == seed:
             return "goes on"
-    return "rests" if any(drill.log.plan.seed == seed for _, drill in resting(folder)) else "over"
+    return "rests" if any(drill.log.plan.seed == seed for _, drill in list_resumable(folder)) else "over"
 
 
-def _read_resumable(path: Path) -> Unfinished | None:
+def _read_resumable(path: Path) -> Checkpoint | None:
     drill = _read_checkpoint(path) if _OPEN.search(path.name) is not None else None
-    return drill if drill is not None and time.time() < drill.rests_until_s else None
+    return drill if drill is not None and time.time() < drill.resumable_until_s else None
 
 
-def _read_checkpoint(path: Path) -> Unfinished | None:
+def _read_checkpoint(path: Path) -> Checkpoint | None:
     try:
-        drill = read_json(path, Unfinished, DRILL_BYTES_MAX)
+        drill = read_json(path, Checkpoint, DRILL_BYTES_MAX)
     except (OSError, UsageError):
         return None
     return drill if drill.format <= FORMAT and not _invalid_field(drill) else None
@@ -218,35 +220,37 @@ def _is_in_progress(path: Path) -> bool:
     return found is not None and is_running(int(found[1]))
 
 
-def due_s(drills: Sequence[Saved]) -> float:
+def due_s(drills: Sequence[SavedDrill]) -> float:
     """Return when an incident is next due, given its drills in time order. A drill with hints is not a success."""
     well = 0
     for drill in drills:
-        well = well + 1 if drill.well and not drill.score.hints else 0
+        well = well + 1 if drill.succeeded and not drill.score.hints else 0
     return drills[-1].at_s + WAIT_DAYS[min(max(well - 1, 0), len(WAIT_DAYS) - 1)] * DAY_S
 
 
-def all_due_s(drills: Sequence[Saved]) -> dict[str, float]:
+def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
     """Return the due time of each practised incident, by slug."""
-    by_slug: dict[str, list[Saved]] = {}
+    by_slug: dict[str, list[SavedDrill]] = {}
     for drill in drills:
         if drill.counts:
             by_slug.setdefault(drill.log.plan.slug, []).append(drill)
     return {slug: due_s(had) for slug, had in by_slug.items()}
 
 
-def due_now(cards: Iterable[Card], drills: Sequence[Saved], now_s: float) -> list[Saved]:
+def due_now(cards: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
     """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
     families = {card.slug: card.scenario.family for card in cards}
     last = {drill.log.plan.slug: drill for drill in drills if drill.counts}
-    found: dict[str, Saved] = {}
+    found: dict[str, SavedDrill] = {}
     for slug, at_s in sorted(all_due_s(drills).items(), key=lambda one: one[1]):
         if at_s <= now_s:
             found.setdefault(families.get(slug, slug), last[slug])
     return [*found.values()][:DUE_MAX]
 
 
-def next_due_incident(cards: Iterable[Card], drills: Sequence[Saved], now_s: float, draw: int) -> Card:
+def next_due_incident(
+    cards: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float, draw: int
+) -> IncidentSpec:
     """Pick the incident to practise next; `draw` breaks ties.
 
     Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
@@ -257,7 +261,7 @@ def next_due_incident(cards: Iterable[Card], drills: Sequence[Saved], now_s: flo
     families = {card.slug: card.scenario.family for card in cards}
     last = families.get(drills[-1].log.plan.slug, "") if drills else ""
 
-    def order(card: Card) -> tuple[bool, bool, float]:
+    def order(card: IncidentSpec) -> tuple[bool, bool, float]:
         had = by_slug[card.slug]
         over_s = now_s - due_s(had) if had else 0.0
         return over_s < 0, families[card.slug] == last, -over_s

@@ -16,24 +16,24 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card, choose
+from scenarios.card.model import IncidentSpec, resolve_settings
 from scenarios.card.view import KINDS
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.driver import Answer
-from scenarios.drill.effects import served
-from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.effects import served_share
+from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
-from scenarios.drill.observing import Observer, observed
+from scenarios.drill.observing import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import Played
-from scenarios.drill.seen import SeenBatch
+from scenarios.drill.scoring import BatchResult
+from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import LostRun, RunSession
-from scenarios.watch.messages import Answered, Clock, Judged, News, RecordLines
+from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.request import RunOptions, RunRequest
 
 
-def baseline_omissions(card: Card) -> tuple[str, ...]:
+def baseline_omissions(card: IncidentSpec) -> tuple[str, ...]:
     """Return the parts of the incident that a baseline batch runs without.
 
     Nothing is omitted if the settings alone cause the incident: the baseline then differs only in its settings.
@@ -46,7 +46,7 @@ class IncidentDriver:
 
     def __init__(
         self,
-        card: Card,
+        card: IncidentSpec,
         plan: Plan,
         runs: Path,
         scale: float,
@@ -63,7 +63,7 @@ class IncidentDriver:
         self._monitor = monitor
         self._overrides: dict[str, str] = {}  # the settings that the trainee changed
         self._session: RunSession | None = None
-        self._observer = Observer(card)
+        self._observer = RunObserver(card)
         self._run_dir = ""  # of the latest run
         self._now_ns = 0  # the latest clock reading that a run reported
         self._workload_running = False
@@ -75,21 +75,21 @@ class IncidentDriver:
         """Start nothing: each batch starts its own processes."""
         return nullcontext()
 
-    def resume_state(self) -> Rest | None:
+    def resume_state(self) -> ResumeState | None:
         """Return None if the drill uses external servers: their addresses may hold a password and are never saved."""
-        return None if self._backends else Rest(self._scale, self._monitor.baselines)
+        return None if self._backends else ResumeState(self._scale, self._monitor.baselines)
 
-    def resume(self, checkpoint: TakenUp) -> None:
+    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         self._monitor.baselines = dict(checkpoint.rest.quiet)
         self._overrides = dict(
             record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == "set"
         )
 
-    def observe(self, *, live: bool = False) -> SeenBatch:
-        return self._observer.seen(self._now_ns if live else 0)
+    def observe(self, *, live: bool = False) -> BatchObservation:
+        return self._observer.snapshot(self._now_ns if live else 0)
 
-    def load_observation(self, batch: Played) -> SeenBatch:
-        return replace(observed(Path(batch.run_dir), self._card), opened_s=batch.began_s)
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
+        return replace(observe_run(Path(batch.run_dir), self._card), opened_s=batch.began_s)
 
     # ---- settings
 
@@ -103,20 +103,22 @@ class IncidentDriver:
         released = dict(
             release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
         )
-        return self._card.toggles("canonical" if fixed else "broken") | released
+        return self._card.variant_settings("canonical" if fixed else "broken") | released
 
     # ---- batches
 
-    async def run_batch(self, batch: Batch) -> Played:
+    async def run_batch(self, batch: Batch) -> BatchResult:
         journal = self._journal
         settings = self._planned_settings(batch) | self._overrides
         try:
             outcome = await self._run(self._run_options(batch, settings))
         except LostRun:
             began_s = round(journal.batch_offset_s, 3)
-            return Played(batch.number, batch.struck, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir)
-        share = await asyncio.to_thread(served, self._card, outcome) if batch.struck else 1.0
-        return Played(
+            return BatchResult(
+                batch.number, batch.struck, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
+            )
+        share = await asyncio.to_thread(served_share, self._card, outcome) if batch.struck else 1.0
+        return BatchResult(
             batch.number,
             batch.struck,
             round(journal.batch_offset_s, 3),
@@ -178,16 +180,16 @@ class IncidentDriver:
         """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
         self._journal.batch_began_s = time.monotonic()
         self._monitor.reset()
-        self._observer = Observer(self._card)
+        self._observer = RunObserver(self._card)
         self._awaiting_restart.clear()
         session = self._session = await RunSession.open(RunRequest(self._card.slug, options, str(self._runs)))
         self._run_dir = str(session.run_dir)
         outcome: Outcome | None = None
         baseline = self._journal.current is not None and not self._journal.current.struck
         try:
-            async for events in session.news():
+            async for events in session.updates():
                 for event in events:
-                    if isinstance(event, Judged):
+                    if isinstance(event, RunFinished):
                         outcome = event.outcome
                     elif monitored:
                         self._handle_event(event, baseline=baseline)
@@ -201,8 +203,8 @@ class IncidentDriver:
 
     # ---- events of the running batch
 
-    def _handle_event(self, event: News, *, baseline: bool) -> None:
-        if isinstance(event, Answered) and event.request in self._pending_injections:
+    def _handle_event(self, event: RunUpdate, *, baseline: bool) -> None:
+        if isinstance(event, CommandResponse) and event.request in self._pending_injections:
             line, answer = self._pending_injections.pop(event.request)
             answer(f"injected: {event.text}" if event.ok else f"failed: {event.text}")
             if event.ok:
@@ -215,7 +217,7 @@ class IncidentDriver:
             self._handle_records(event)
 
     def _handle_records(self, records: RecordLines) -> None:
-        self._observer.take(records)
+        self._observer.add_records(records)
         if records.file == "supervisor.jsonl":
             self._finish_restarts(records)
         elif records.file == "phases.jsonl":
@@ -242,7 +244,7 @@ class IncidentDriver:
                 and self._session is not None
             ):
                 self._awaiting_restart.discard(line["process"])
-                self._session.ask(f"restart {line['process']}")
+                self._session.submit(f"restart {line['process']}")
 
     # ---- commands
 
@@ -251,31 +253,31 @@ class IncidentDriver:
         name, _, value = setting.partition("=")
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
             settings = self._planned_settings(batch) | self._overrides | {name: value}
-            choose(self._card, "broken", (f"{other}={now}" for other, now in settings.items()))
+            resolve_settings(self._card, "broken", (f"{other}={now}" for other, now in settings.items()))
         self._overrides[name] = value
         hot = next(toggle.hot for toggle in self._card.toggle if toggle.name == name)
         if hot and self._session is not None:
-            self._session.ask(f"set {name} {value}")
+            self._session.submit(f"set {name} {value}")
             return "applied immediately"
         return "applies from the next batch"
 
     def restart(self, name: str) -> str:
         """Restart a process in the running batch. Raise `UsageError` between batches."""
-        is_up = {process.name: process.up for process in self._observer.seen().processes}
+        is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
             raise UsageError(
                 f"cannot restart {name}: the process exists only while a batch is running; try again in the next batch"
             )
         if is_up[name]:
-            self._session.ask(f"crash {name}")
+            self._session.submit(f"crash {name}")
             self._awaiting_restart.add(name)
         else:
-            self._session.ask(f"restart {name}")
+            self._session.submit(f"restart {name}")
         return "this batch only"
 
     def inject(self, line: str, answer: Answer) -> str:
         if self._session is None or not self._workload_running:
             self._queued_injections.append((line, answer))
             return f"queued for the next batch: {line}"
-        self._pending_injections[self._session.ask(line)] = line, answer
+        self._pending_injections[self._session.submit(line)] = line, answer
         return f"injecting: {line}"

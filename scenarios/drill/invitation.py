@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from cluster.runtime.platform import named_socket
-from scenarios.drill.seats import names_of_sockets
+from scenarios.drill.seats import match_named_sockets
 
 _NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
 
@@ -28,15 +28,15 @@ class Invitation(msgspec.Struct, frozen=True):
 
 
 @contextmanager
-def invited(invitation: Invitation) -> Iterator[None]:
+def publish_invitation(invitation: Invitation) -> Iterator[None]:
     """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
     asked = msgspec.structs.asdict(invitation)
     with named_socket(_NAME.format(uid=os.getuid(), pid=os.getpid(), **asked)):
         yield
 
 
-def invitations() -> list[Invitation]:
+def list_invitations() -> list[Invitation]:
     """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
-    found = names_of_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number))
+    found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number))
     return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, one)) for one in found)]

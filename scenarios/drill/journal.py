@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import Done, Log, Played, Remark, recovered_since, state_of
-from scenarios.drill.seen import SeenBatch
+from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark, describe_batch, recovered_since
+from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import AlertFired
 
 Listener = Callable[[str], None]
@@ -32,9 +32,9 @@ class Journal:
         self.current: Batch | None = None
         self.running = False
         self.batch_began_s = 0.0
-        self.batches: list[Played] = []
-        self.observations: list[SeenBatch] = []
-        self.actions: list[Done] = []
+        self.batches: list[BatchResult] = []
+        self.observations: list[BatchObservation] = []
+        self.actions: list[ActionRecord] = []
         self.alerts: list[AlertFired] = []
         self.remarks: list[Remark] = []
         self.paged = asyncio.Event()
@@ -50,9 +50,9 @@ class Journal:
         return self.batch_began_s - self._began_s
 
     @property
-    def affected(self) -> list[Played]:
+    def affected(self) -> list[BatchResult]:
         """The completed batches that the incident affected and that have a valid result."""
-        return [batch for batch in self.batches if batch.struck and not batch.strained]
+        return [batch for batch in self.batches if batch.struck and not batch.invalid]
 
     @property
     def recovered(self) -> bool:
@@ -64,14 +64,14 @@ class Journal:
         """A one-line summary of the last completed batch and whether another is running."""
         last = "no completed batch yet"
         if self.batches:
-            last = f"batch {self.batches[-1].number}: {state_of(self.batches[-1])}"
+            last = f"batch {self.batches[-1].number}: {describe_batch(self.batches[-1])}"
         return f"{last}; next batch running" if self.running else last
 
     def announce(self, text: str) -> None:
         for listener in self.listeners:
             listener(text)
 
-    def add_batch(self, result: Played, observation: SeenBatch) -> None:
+    def add_batch(self, result: BatchResult, observation: BatchObservation) -> None:
         """Record a completed batch. The log lines of older batches are dropped; the driver can reload them."""
         self.observations = [
             *(replace(older, lines=()) for older in self.observations),
@@ -79,9 +79,9 @@ class Journal:
         ]
         self.batches.append(result)
         self.running = False
-        self.announce(f"batch {result.number}: {state_of(result)}")
+        self.announce(f"batch {result.number}: {describe_batch(result)}")
 
-    def add_action(self, record: Done) -> None:
+    def add_action(self, record: ActionRecord) -> None:
         self.actions.append(record)
         self.announce(record.description)
 
@@ -97,7 +97,7 @@ class Journal:
         self.announce(f"PAGE  {alert.name}: {alert.says}")
         self.paged.set()
 
-    def restore(self, log: Log, plan: Plan, observations: Sequence[SeenBatch]) -> None:
+    def restore(self, log: DrillLog, plan: Plan, observations: Sequence[BatchObservation]) -> None:
         """Load an interrupted drill, with one observation per batch, and continue its clock."""
         self.batches = [*log.batches]
         self.actions = [*log.deeds]

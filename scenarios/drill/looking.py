@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.drill.deeds import stored_verb
 from scenarios.drill.plan import Plan
-from scenarios.drill.scoring import HINT_COSTS
-from scenarios.drill.seen import Change, SeenBatch, SeenProcess
+from scenarios.drill.scoring import HINT_COST
+from scenarios.drill.seen import BatchObservation, Change, ObservedProcess
 
 LINES_MAX = 20
 HELP = f"""\
@@ -29,7 +29,7 @@ Respond:
   mitigate SETTING VALUE  change a setting
   restart PROCESS         restart a process in the running batch
   note TEXT               write the summary for the post-mortem
-  hint                    show the next hint (costs {HINT_COSTS} points)
+  hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
   quit                    leave without a score"""
 # Without an argument, these actions list their choices.
@@ -43,12 +43,12 @@ def split_command(text: str) -> tuple[str, str]:
     return (verb, rest.strip()) if rest else (_LISTINGS.get(verb, verb), "")
 
 
-def answer_to_look(
+def run_query(
     text: str,
-    card: Card,
+    card: IncidentSpec,
     plan: Plan,
     toggles: Mapping[str, str],
-    batch: SeenBatch | None,
+    batch: BatchObservation | None,
     changes: Sequence[Change] = (),
 ) -> list[str] | None:
     """Return the output of a read-only command, or None if the line is not one. Raise `UsageError` if it fails."""
@@ -76,13 +76,13 @@ def answer_to_look(
             return [f"  {' '.join(batch.files)}"]
         case "log" if batch is not None:
             name, _, wanted = rest.partition(" ")
-            return _format_matches(batch, wanted, log_of(name, batch))
+            return _format_matches(batch, wanted, require_log(name, batch))
         case "find" if batch is not None:
             return _format_matches(batch, rest)
     return None
 
 
-def log_of(name: str, batch: SeenBatch) -> str:
+def require_log(name: str, batch: BatchObservation) -> str:
     """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
     known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
     if name not in known:
@@ -90,7 +90,7 @@ def log_of(name: str, batch: SeenBatch) -> str:
     return name
 
 
-def _format_matches(batch: SeenBatch, wanted: str, process: str = "") -> list[str]:
+def _format_matches(batch: BatchObservation, wanted: str, process: str = "") -> list[str]:
     """Format the last `LINES_MAX` log lines that contain `wanted`."""
     found = batch.matching(wanted, process)
     more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
@@ -100,7 +100,7 @@ def _format_matches(batch: SeenBatch, wanted: str, process: str = "") -> list[st
     return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
 
 
-def _format_processes(processes: tuple[SeenProcess, ...]) -> Iterator[str]:
+def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
     for seen in processes:
         silence = "no log" if seen.silence_s is None else f"longest log gap {seen.silence_s:.1f} s"
         again = f", started {seen.starts} times" if seen.starts > 1 else ""

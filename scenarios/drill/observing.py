@@ -12,10 +12,10 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from scenarios.card.model import Card
-from scenarios.card.view import KINDS, field, words
-from scenarios.drill.deeds import processes_of
-from scenarios.drill.seen import NS, SeenBatch, SeenLine, SeenProcess
+from scenarios.card.model import IncidentSpec
+from scenarios.card.view import KINDS, field, format_value
+from scenarios.drill.deeds import visible_processes
+from scenarios.drill.seen import NS, BatchObservation, ObservedLine, ObservedProcess
 from scenarios.verdict.figures import SourceRecord, read_record
 from scenarios.watch.messages import RecordLines
 from scenarios.watch.tail import Tail
@@ -52,19 +52,19 @@ VALUE_MAX = 240  # characters per field
 _SUMS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
 
 
-class Observer:
+class RunObserver:
     """Accumulates the record lines of one run and summarizes them as a `BatchObservation`."""
 
-    def __init__(self, card: Card) -> None:
-        self._known = frozenset(processes_of(card))
+    def __init__(self, card: IncidentSpec) -> None:
+        self._known = frozenset(visible_processes(card))
         self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in card.fault)
         self._opened_ns = self._began_ns = self._ended_ns = 0
-        self._lines: list[SeenLine] = []
+        self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
         self._process_events: list[dict[str, Any]] = []
         self._times_written: dict[str, list[int]] = {}
 
-    def take(self, records: RecordLines) -> None:
+    def add_records(self, records: RecordLines) -> None:
         folder, _, name = records.file.removesuffix(".jsonl").partition("/")
         if records.file == "phases.jsonl":
             for line in filter(None, records.lines):
@@ -87,7 +87,7 @@ class Observer:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
         steady = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record.line)}".strip()
-        self._lines.append(SeenLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
+        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
         if not steady:
             self._counts[f"{record.process} {verb}"] += 1
         for name in _SUMS:
@@ -95,7 +95,7 @@ class Observer:
                 self._counts[f"{record.process} {name}"] += many
         self._times_written.setdefault(record.process, []).append(record.at_ns)
 
-    def seen(self, now_ns: int = 0) -> SeenBatch:
+    def snapshot(self, now_ns: int = 0) -> BatchObservation:
         """Summarize the records so far. For a run in progress, `now_ns` is the end of the last log gap."""
         until_ns = self._ended_ns or now_ns
         self._lines.sort(key=lambda line: line.at_ns)
@@ -104,9 +104,9 @@ class Observer:
         processes = tuple(self._processes(until_ns))
         opened_ns = self._opened_ns or next((line.at_ns for line in self._lines), 0)
         counts = dict(sorted(self._counts.items()))
-        return SeenBatch(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, opened_ns)
+        return BatchObservation(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, opened_ns)
 
-    def _processes(self, until_ns: int) -> Iterator[SeenProcess]:
+    def _processes(self, until_ns: int) -> Iterator[ObservedProcess]:
         starts = Counter(line["process"] for line in self._process_events if line["event"] == "started")
         states: dict[str, tuple[bool, int]] = {}
         for line in self._process_events:
@@ -117,17 +117,17 @@ class Observer:
             times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
             longest_ns = max((after - before for before, after in pairwise(times)), default=0)
             has_log = name in self._times_written and self._began_ns > 0
-            yield SeenProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
+            yield ObservedProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
 
 
-def observed(run_dir: Path, card: Card) -> SeenBatch:
+def observe_run(run_dir: Path, card: IncidentSpec) -> BatchObservation:
     """Read the records of a finished run and return what the trainee can observe."""
-    observer = Observer(card)
+    observer = RunObserver(card)
     tail = Tail(run_dir)
-    while news := tail.news():
+    while news := tail.read_new():
         for records in news:
-            observer.take(records)
-    return observer.seen()
+            observer.add_records(records)
+    return observer.snapshot()
 
 
 def _format_fields(line: dict[str, Any]) -> str:
@@ -140,7 +140,7 @@ def _format_fields(line: dict[str, Any]) -> str:
         if name not in _BOOKKEEPING_FIELDS and not name.endswith("_ns")
     }
     fields = {name: value for name, value in shown.items() if not isinstance(value, dict)}
-    return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(words(value))}" for name, value in fields.items()))
+    return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(format_value(value))}" for name, value in fields.items()))
 
 
 def _truncate(value: str) -> str:

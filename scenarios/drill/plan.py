@@ -19,7 +19,7 @@ from msgspec.structs import force_setattr
 
 from cluster.core.errors import UsageError
 from scenarios.card.diagnoses import FALSE_ALARM_ID, Diagnosis
-from scenarios.card.model import Card, choose
+from scenarios.card.model import IncidentSpec, resolve_settings
 
 
 class Choice(msgspec.Struct, frozen=True):
@@ -99,8 +99,13 @@ class Plan(msgspec.Struct, frozen=True):
             force_setattr(self, "right_id", self.right)
 
 
-def planned(
-    card: Card, others: Iterable[Card], seed: int, level: int, batches: int = 0, harmless: Sequence[str] = ()
+def plan_incident_drill(
+    card: IncidentSpec,
+    others: Iterable[IncidentSpec],
+    seed: int,
+    level: int,
+    batches: int = 0,
+    harmless: Sequence[str] = (),
 ) -> Plan:
     """Plan a drill of the incident `card`.
 
@@ -132,7 +137,9 @@ def planned(
     )
 
 
-def _releases(card: Card, harmless: Sequence[str], quiet: int, count: int, rng: random.Random) -> Iterator[Release]:
+def _releases(
+    card: IncidentSpec, harmless: Sequence[str], quiet: int, count: int, rng: random.Random
+) -> Iterator[Release]:
     """Yield up to `count` releases, each of a different setting, between batch 2 and the first affected batch.
 
     If a settings change triggers the incident, all releases coincide with that change.
@@ -141,21 +148,21 @@ def _releases(card: Card, harmless: Sequence[str], quiet: int, count: int, rng: 
     drawn: dict[str, str] = {}
     for setting in rng.sample(sorted(harmless), len(harmless)):
         name = setting.partition("=")[0]
-        if len(drawn) < count and name not in drawn and possible(card, (*drawn.values(), setting)):
+        if len(drawn) < count and name not in drawn and are_compatible(card, (*drawn.values(), setting)):
             drawn[name] = setting
             yield Release(rng.randint(first, quiet + 1), setting)
 
 
-def possible(card: Card, settings: Iterable[str]) -> bool:
+def are_compatible(card: IncidentSpec, settings: Iterable[str]) -> bool:
     """Return whether the settings can be combined on top of the broken variant."""
     try:
-        choose(card, "broken", settings)
+        resolve_settings(card, "broken", settings)
     except UsageError:
         return False
     return True
 
 
-def _distance(card: Card, other: Card) -> tuple[bool, bool, int]:
+def _distance(card: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
     """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
     head = card.scenario
     theirs = other.scenario

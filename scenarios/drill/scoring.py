@@ -15,16 +15,16 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from scenarios.card.model import Drill
-from scenarios.drill.deeds import Deed, command_name
+from scenarios.drill.deeds import DrillAction, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
 
 CLEAN_IN_A_ROW = 2
-STRAINED_SHARE_MAX = 1 / 3
-HARM_MAX = 2.0
+INVALID_SHARE_MAX = 1 / 3
+IMPACT_MAX = 2.0
 SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
 # Maximum points per part.
-WORTH = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
+MAX_POINTS = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
 # Display names of the parts; the keys are stored in saved drills.
 PART_NAMES = {
     "harm": "impact",
@@ -34,10 +34,10 @@ PART_NAMES = {
     "taken": "ack",
 }
 # Points deducted per requested hint. An instructor's hints are free.
-HINT_COSTS = 4
+HINT_COST = 4
 
 
-class Played(msgspec.Struct, frozen=True):
+class BatchResult(msgspec.Struct, frozen=True):
     """The result of a completed batch. Times are seconds since the drill started.
 
     Attributes:
@@ -62,7 +62,7 @@ class Played(msgspec.Struct, frozen=True):
     @property
     def clean(self) -> bool:
         """Whether the batch had no violations and served enough requests. Stopping the service is not a fix."""
-        return self.served >= SERVED_MIN and self.unharmed
+        return self.served >= SERVED_MIN and self.no_impact
 
     @property
     def unserved(self) -> float:
@@ -70,37 +70,37 @@ class Played(msgspec.Struct, frozen=True):
         return 0.0 if self.served >= SERVED_MIN else 1 - self.served
 
     @property
-    def unharmed(self) -> bool:
+    def no_impact(self) -> bool:
         """Whether the verdict shows no impact. VACUOUS counts, since removing the trigger is a valid mitigation."""
         return self.verdict == "PASS" or (self.verdict == "VACUOUS" and not self.violations)
 
     @property
-    def strained(self) -> bool:
+    def invalid(self) -> bool:
         """Whether the result is invalid: an overloaded host, an ERROR, or a baseline batch that was not clean."""
         return self.busy or self.verdict == "ERROR" or (not self.struck and not self.clean)
 
 
-def violations(count: int) -> str:
+def format_violations(count: int) -> str:
     """Format a count as `1 violation` or `10 violations`."""
     return f"{count} violation{'' if count == 1 else 's'}"
 
 
-def state_of(batch: Played) -> str:
+def describe_batch(batch: BatchResult) -> str:
     """Describe the result of a batch in a few words."""
     if batch.busy:
         return "not scored (host overloaded)"
-    if batch.strained:
+    if batch.invalid:
         return "not scored (no valid result)"
     if batch.violations or batch.clean:
-        return violations(batch.violations) if batch.violations else "clean"
+        return format_violations(batch.violations) if batch.violations else "clean"
     return f"no violations, but only {batch.served:.0%} of requests served"
 
 
-class Done(msgspec.Struct, frozen=True):
+class ActionRecord(msgspec.Struct, frozen=True):
     """A performed action with its time and result. `since_s` is when it took effect, if that was later."""
 
     at_s: float
-    deed: Deed
+    deed: DrillAction
     effect: str = ""
     since_s: float = 0.0
 
@@ -124,12 +124,12 @@ class Remark(msgspec.Struct, frozen=True):
     text: str
 
 
-class Log(msgspec.Struct, frozen=True):
+class DrillLog(msgspec.Struct, frozen=True):
     """Everything that a drill is scored on. `untouched` is the violation count of an unmitigated affected batch."""
 
     plan: Plan
-    batches: tuple[Played, ...]
-    deeds: tuple[Done, ...]
+    batches: tuple[BatchResult, ...]
+    deeds: tuple[ActionRecord, ...]
     alerts: tuple[AlertFired, ...]  # `at_s` counts from the start of the drill
     untouched: int
     pars: float = 1.0  # the multiplier for target times: the level's, times the time scale
@@ -151,7 +151,7 @@ class Log(msgspec.Struct, frozen=True):
         return any(remark.kind == "inject" for remark in self.remarks)
 
 
-class Times(msgspec.Struct, frozen=True):
+class ResponseTimes(msgspec.Struct, frozen=True):
     """Response times in seconds; None if the event never happened.
 
     Attributes:
@@ -167,7 +167,7 @@ class Times(msgspec.Struct, frozen=True):
     recover: float | None = None
 
 
-class Harm(msgspec.Struct, frozen=True):
+class CustomerImpact(msgspec.Struct, frozen=True):
     """The customer impact of a drill.
 
     Attributes:
@@ -192,8 +192,8 @@ class Score(msgspec.Struct, frozen=True):
 
     total: int
     parts: dict[str, float]
-    times: Times
-    harm: Harm
+    times: ResponseTimes
+    harm: CustomerImpact
     diagnosis: str
     right: bool
     recovered: bool
@@ -206,21 +206,21 @@ class Score(msgspec.Struct, frozen=True):
             force_setattr(self, "diagnosis_id", self.diagnosis)
 
 
-def last_diagnosis(deeds: Sequence[Done]) -> Done | None:
+def last_diagnosis(deeds: Sequence[ActionRecord]) -> ActionRecord | None:
     """Return the diagnosis that counts: the last one given."""
     return next((done for done in reversed(deeds) if done.deed.verb == "diagnose"), None)
 
 
-def scored(log: Log, drill: Drill) -> Score:
+def score_drill(log: DrillLog, drill: Drill) -> Score:
     """Grade a drill against the target times of its incident spec."""
-    counted = [batch for batch in log.batches if not batch.strained]
+    counted = [batch for batch in log.batches if not batch.invalid]
     struck = [batch for batch in counted if batch.struck]
     page_s = log.alerts[0].at_s if log.alerts else None
     since_s = recovered_since(struck)
     last = last_diagnosis(log.deeds)
     right = last is not None and last.deed.answer_id == log.plan.right_id
     times = _times(log, page_s, _recovered_at(log, struck), last.at_s if last and right else None)
-    late = preventable(log, drill)
+    late = preventable_batches(log, drill)
     harm = _customer_impact(log, struck, late)
     shown_by = tuple({file for batch in struck for file in batch.shown_by})
     shares = {
@@ -231,10 +231,10 @@ def scored(log: Log, drill: Drill) -> Score:
         "evidence": float(any(done.deed.verb == "pin" and done.deed.what.startswith(shown_by) for done in log.deeds)),
         "taken": _score_for_time(times.take, drill.par_detect_s * log.pars),
     }
-    parts = {name: WORTH[name] * share for name, share in shares.items()}
+    parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
     hints = sum(done.deed.verb == "hint" for done in log.deeds)
     return Score(
-        total=max(0, round(sum(parts.values())) - HINT_COSTS * hints),
+        total=max(0, round(sum(parts.values())) - HINT_COST * hints),
         parts={name: round(part, 1) for name, part in parts.items()},
         times=times,
         harm=harm,
@@ -247,17 +247,17 @@ def scored(log: Log, drill: Drill) -> Score:
     )
 
 
-def recovered_since(struck: Sequence[Played]) -> float | None:
+def recovered_since(struck: Sequence[BatchResult]) -> float | None:
     """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
     clean = _final_clean_streak(struck)
     return clean[0].began_s if len(clean) >= CLEAN_IN_A_ROW else None
 
 
-def _final_clean_streak(struck: Sequence[Played]) -> list[Played]:
+def _final_clean_streak(struck: Sequence[BatchResult]) -> list[BatchResult]:
     return [*takewhile(lambda batch: batch.clean, reversed(struck))][::-1]
 
 
-def _recovered_at(log: Log, struck: Sequence[Played]) -> float | None:
+def _recovered_at(log: DrillLog, struck: Sequence[BatchResult]) -> float | None:
     """Return the time of recovery: the last setting change up to the streak's first clean batch, else its start."""
     if recovered_since(struck) is None:
         return None
@@ -268,11 +268,11 @@ def _recovered_at(log: Log, struck: Sequence[Played]) -> float | None:
     )
 
 
-def _times(log: Log, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> Times:
+def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
     if page_s is None:
-        return Times()
+        return ResponseTimes()
     taken = next((done.at_s for done in log.deeds if done.deed.verb == "take"), None)
-    return Times(
+    return ResponseTimes(
         page=round(page_s, 1),
         take=_seconds_since(taken, page_s),
         diagnose=_seconds_since(diagnosed_s, page_s if taken is None else taken),
@@ -284,17 +284,17 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
     return None if at_s is None else round(max(0.0, at_s - since_s), 1)
 
 
-def preventable(log: Log, drill: Drill) -> list[Played]:
+def preventable_batches(log: DrillLog, drill: Drill) -> list[BatchResult]:
     """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
     from_s = log.alerts[0].at_s + drill.par_detect_s * log.pars if log.alerts else 0.0
-    return [batch for batch in log.batches if batch.struck and not batch.strained and batch.began_s >= from_s]
+    return [batch for batch in log.batches if batch.struck and not batch.invalid and batch.began_s >= from_s]
 
 
-def _customer_impact(log: Log, struck: Sequence[Played], late: Sequence[Played]) -> Harm:
+def _customer_impact(log: DrillLog, struck: Sequence[BatchResult], late: Sequence[BatchResult]) -> CustomerImpact:
     """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
-    shares = [max(min(HARM_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in late]
+    shares = [max(min(IMPACT_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in late]
     count = sum(batch.violations for batch in struck)
-    return Harm(count, log.untouched, round(sum(shares) / len(shares), 3) if shares else 0.0)
+    return CustomerImpact(count, log.untouched, round(sum(shares) / len(shares), 3) if shares else 0.0)
 
 
 def _score_for_time(took_s: float | None, target_s: float) -> float:
@@ -304,9 +304,9 @@ def _score_for_time(took_s: float | None, target_s: float) -> float:
     return 1.0 if took_s <= target_s else max(0.0, 1 - log2(took_s / target_s) / 2)
 
 
-def _unscored_reason(log: Log, struck: Sequence[Played]) -> str:
-    strained = sum(batch.strained for batch in log.batches)
+def _unscored_reason(log: DrillLog, struck: Sequence[BatchResult]) -> str:
+    strained = sum(batch.invalid for batch in log.batches)
     none_counts = not struck and any(batch.struck for batch in log.batches)
-    if none_counts or strained > len(log.batches) * STRAINED_SHARE_MAX:
+    if none_counts or strained > len(log.batches) * INVALID_SHARE_MAX:
         return f"the host was overloaded ({strained} of {len(log.batches)} batches had no valid result)"
     return "" if struck else "the drill ended before the incident started"

@@ -26,14 +26,14 @@ from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
 from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
-from scenarios.card.model import Card
-from scenarios.drill.debrief import telltale_sentence
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.debrief import describe_key_signal
 from scenarios.drill.plan import Plan
-from scenarios.drill.shift import Answer, Shift
+from scenarios.drill.shift import Answer, DrillSession
 
 Role = Literal["instructor", "observer"]
-SEATS_MAX = 16
-WORDS: Final = (
+ATTACHED_CLIENTS_MAX = 16
+INSTRUCTOR_HELP: Final = (
     "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
     " · wait (hold the next batch) · go (release it) · leave"
 )
@@ -41,7 +41,7 @@ _NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
 _BACKLOG_MAX = 1_000
 
 
-class SitDown(msgspec.Struct, frozen=True, array_like=True, tag="sit"):
+class AttachRequest(msgspec.Struct, frozen=True, array_like=True, tag="sit"):
     """A client's first message, which declares its role."""
 
     role: Role
@@ -53,35 +53,35 @@ class InstructorLine(msgspec.Struct, frozen=True, array_like=True, tag="said"):
     text: str
 
 
-class DrillNews(msgspec.Struct, frozen=True, array_like=True, tag="told"):
+class DrillMessage(msgspec.Struct, frozen=True, array_like=True, tag="told"):
     """A drill event or the response to a command. `at_s` counts from the start of the drill."""
 
     at_s: float
     text: str
 
 
-FROM_SEAT: Codec[SitDown | InstructorLine] = Codec(SitDown | InstructorLine)
-TO_SEAT: Codec[DrillNews] = Codec(DrillNews)
+FROM_CLIENT: Codec[AttachRequest | InstructorLine] = Codec(AttachRequest | InstructorLine)
+TO_CLIENT: Codec[DrillMessage] = Codec(DrillMessage)
 
 
-class Seats(AttachServer["_ClientConnection"]):
+class DrillAttachServer(AttachServer["_ClientConnection"]):
     """The instructors and observers of one drill. A client that attaches late first receives the recent events."""
 
-    def __init__(self, shift: Shift, card: Card, plan: Plan) -> None:
-        super().__init__(SEATS_MAX)
+    def __init__(self, shift: DrillSession, card: IncidentSpec, plan: Plan) -> None:
+        super().__init__(ATTACHED_CLIENTS_MAX)
         self._shift = shift
         self._card = card
         self._plan = plan
         self._began_s = time.monotonic() - shift.log().lasted_s
-        self._backlog: list[DrillNews] = []
+        self._backlog: list[DrillMessage] = []
         self._ended = False
         shift.listeners.append(self._broadcast)
 
     def _broadcast(self, text: str) -> None:
-        event = DrillNews(self.now_s, text)
+        event = DrillMessage(self.now_s, text)
         self._backlog = [*self._backlog, event][-_BACKLOG_MAX:]
         for client in self.clients:
-            client.send(TO_SEAT, event)
+            client.send(TO_CLIENT, event)
 
     @property
     def now_s(self) -> float:
@@ -90,9 +90,9 @@ class Seats(AttachServer["_ClientConnection"]):
     def admit(self, client: _ClientConnection, role: Role) -> None:
         """Send the introduction and the backlog, then attach the client."""
         for text in self._introduction(role):
-            client.send(TO_SEAT, DrillNews(0.0, text))
+            client.send(TO_CLIENT, DrillMessage(0.0, text))
         for event in self._backlog:
-            client.send(TO_SEAT, event)
+            client.send(TO_CLIENT, event)
         self.attach(client)
 
     def _introduction(self, role: Role) -> list[str]:
@@ -107,15 +107,15 @@ class Seats(AttachServer["_ClientConnection"]):
             f"{head.slug}: {head.title}",
             expected,
             f"root cause: {drill.right}",
-            telltale_sentence(self._card),
+            describe_key_signal(self._card),
             *hints,
-            WORDS,
+            INSTRUCTOR_HELP,
         ]
 
     def detach(self, client: _ClientConnection) -> None:
         super().detach(client)
         if not any(other.role == "instructor" for other in self.clients):
-            self._shift.wait(False)  # no instructor is left to release the hold
+            self._shift.set_hold(False)  # no instructor is left to release the hold
 
     def execute(self, text: str, answer: Answer) -> str:
         """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
@@ -129,17 +129,17 @@ class Seats(AttachServer["_ClientConnection"]):
                     f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}"
                 )
             case "hint":
-                self._shift.remark("hint", rest)
+                self._shift.add_remark("hint", rest)
                 return "hint sent to the trainee"
             case "note":
-                self._shift.remark("note", rest)
+                self._shift.add_remark("note", rest)
                 return "note saved for the debrief"
             case "inject":
                 return self._shift.inject(rest, answer)
             case "wait" | "go":
-                self._shift.wait(word.lower() == "wait")
+                self._shift.set_hold(word.lower() == "wait")
                 return "next batch on hold until you type go" if word.lower() == "wait" else "drill resumed"
-        raise UsageError(f"unknown command {word!r}; {WORDS}")
+        raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
 
     def end(self, text: str) -> None:
         """Send a final message and close all connections. Only the first call has an effect."""
@@ -150,9 +150,9 @@ class Seats(AttachServer["_ClientConnection"]):
         self.close_clients()
 
 
-class _ClientConnection(FramedConnection[SitDown | InstructorLine]):
-    def __init__(self, server: Seats) -> None:
-        super().__init__(FROM_SEAT)
+class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
+    def __init__(self, server: DrillAttachServer) -> None:
+        super().__init__(FROM_CLIENT)
         self._server = server
         self.role: Role | None = None
 
@@ -161,8 +161,8 @@ class _ClientConnection(FramedConnection[SitDown | InstructorLine]):
         if self._server.full or not peer_is_same_user(transport.get_extra_info("socket")):
             self.abort()
 
-    def received(self, message: SitDown | InstructorLine) -> None:
-        if isinstance(message, SitDown):
+    def received(self, message: AttachRequest | InstructorLine) -> None:
+        if isinstance(message, AttachRequest):
             if self.role is None:
                 self.role = message.role
                 self._server.admit(self, message.role)
@@ -177,19 +177,19 @@ class _ClientConnection(FramedConnection[SitDown | InstructorLine]):
         self._respond(response)
 
     def _respond(self, text: str) -> None:
-        self.send(TO_SEAT, DrillNews(self._server.now_s, text))
+        self.send(TO_CLIENT, DrillMessage(self._server.now_s, text))
 
     def ended(self) -> None:
         self._server.detach(self)
 
 
 @asynccontextmanager
-async def seats_at(shift: Shift, card: Card, plan: Plan) -> AsyncIterator[Seats]:
+async def serve_drill(shift: DrillSession, card: IncidentSpec, plan: Plan) -> AsyncIterator[DrillAttachServer]:
     """Accept instructors and observers for the duration of the block."""
-    seats = Seats(shift, card, plan)
+    seats = DrillAttachServer(shift, card, plan)
     with ExitStack() as cleanup:
         with suppress(OSError):  # a sandbox may forbid the socket; the drill then runs without other clients
-            endpoint = cleanup.enter_context(named_socket(OpenDrill(os.getpid(), plan.seed).socket_name))
+            endpoint = cleanup.enter_context(named_socket(RunningDrill(os.getpid(), plan.seed).socket_name))
             await seats.listen(lambda: _ClientConnection(seats), endpoint)
             cleanup.callback(seats.stop_listening)
         try:
@@ -198,7 +198,7 @@ async def seats_at(shift: Shift, card: Card, plan: Plan) -> AsyncIterator[Seats]
             seats.end("the trainee left before the drill finished")
 
 
-class OpenDrill(msgspec.Struct, frozen=True, order=True):
+class RunningDrill(msgspec.Struct, frozen=True, order=True):
     """A running drill, identified by its process id and seed."""
 
     pid: int
@@ -214,14 +214,14 @@ class OpenDrill(msgspec.Struct, frozen=True, order=True):
         return named_socket_address(self.socket_name)
 
 
-def open_drills() -> list[OpenDrill]:
+def list_running_drills() -> list[RunningDrill]:
     """Return this user's running drills, ordered by pid. Raises `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
-    found = names_of_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number))
-    return sorted({OpenDrill(int(pid), int(seed)) for pid, seed in found})
+    found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number))
+    return sorted({RunningDrill(int(pid), int(seed)) for pid, seed in found})
 
 
-def names_of_sockets(pattern: str) -> list[tuple[str, ...]]:
+def match_named_sockets(pattern: str) -> list[tuple[str, ...]]:
     """Return the groups of `pattern` for each named socket that it matches.
 
     Raise `EnvironmentFailed` if the sockets cannot be listed.
@@ -233,7 +233,7 @@ def names_of_sockets(pattern: str) -> list[tuple[str, ...]]:
     return [found.groups() for name in names if (found := re.fullmatch(pattern, name))]
 
 
-class Visit(FramedConnection[DrillNews]):
+class DrillClient(FramedConnection[DrillMessage]):
     """A client's connection to a drill.
 
     Attributes:
@@ -242,32 +242,32 @@ class Visit(FramedConnection[DrillNews]):
     """
 
     def __init__(self, role: Role) -> None:
-        super().__init__(TO_SEAT)
+        super().__init__(TO_CLIENT)
         self._role = role
-        self.heard: asyncio.Queue[DrillNews | None] = asyncio.Queue()
+        self.messages: asyncio.Queue[DrillMessage | None] = asyncio.Queue()
         self.left = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        self.send(FROM_SEAT, SitDown(self._role))
+        self.send(FROM_CLIENT, AttachRequest(self._role))
 
     def leave(self) -> None:
         """Disconnect. The drill continues."""
         self.left = True
         self.abort()
 
-    def say(self, text: str) -> None:
-        self.send(FROM_SEAT, InstructorLine(text))
+    def send_command(self, text: str) -> None:
+        self.send(FROM_CLIENT, InstructorLine(text))
 
-    def received(self, message: DrillNews) -> None:
-        self.heard.put_nowait(message)
+    def received(self, message: DrillMessage) -> None:
+        self.messages.put_nowait(message)
 
     def ended(self) -> None:
-        self.heard.put_nowait(None)
+        self.messages.put_nowait(None)
 
 
-async def visit(drill: OpenDrill, role: Role) -> Visit:
+async def attach_to_drill(drill: RunningDrill, role: Role) -> DrillClient:
     """Attach to a running drill. Raise `OSError` if the connection fails."""
-    visit = Visit(role)
+    visit = DrillClient(role)
     await asyncio.get_running_loop().create_unix_connection(lambda: visit, drill.address)
     return visit

@@ -13,7 +13,7 @@ import msgspec
 NS = 1_000_000_000
 
 
-class SeenLine(msgspec.Struct, frozen=True):
+class ObservedLine(msgspec.Struct, frozen=True):
     """One log line.
 
     Attributes:
@@ -31,7 +31,7 @@ class SeenLine(msgspec.Struct, frozen=True):
         return self.file.partition("/")[2]
 
 
-class SeenProcess(msgspec.Struct, frozen=True):
+class ObservedProcess(msgspec.Struct, frozen=True):
     """The state of one process.
 
     Attributes:
@@ -69,7 +69,7 @@ class Change(msgspec.Struct, frozen=True):
         return max(self.at_s, self.since_s)
 
 
-class SeenBatch(msgspec.Struct, frozen=True):
+class BatchObservation(msgspec.Struct, frozen=True):
     """Everything that the trainee can observe of one batch.
 
     Attributes:
@@ -82,18 +82,18 @@ class SeenBatch(msgspec.Struct, frozen=True):
 
     began_ns: int = 0
     ended_ns: int = 0
-    lines: tuple[SeenLine, ...] = ()  # in time order
-    processes: tuple[SeenProcess, ...] = ()
+    lines: tuple[ObservedLine, ...] = ()  # in time order
+    processes: tuple[ObservedProcess, ...] = ()
     counts: dict[str, int] = {}
     files: tuple[str, ...] = ()
     opened_ns: int = 0
     opened_s: float = 0.0
 
-    def at_s(self, line: SeenLine) -> float:
+    def at_s(self, line: ObservedLine) -> float:
         """Convert a line's timestamp to seconds since the drill started."""
         return self.opened_s + (line.at_ns - self.opened_ns) / NS
 
-    def matching(self, wanted: str = "", process: str = "") -> tuple[SeenLine, ...]:
+    def matching(self, wanted: str = "", process: str = "") -> tuple[ObservedLine, ...]:
         """Return the lines that contain `wanted`, ignoring case, from one process or from all."""
         wanted = wanted.strip("/\"'“” ").lower()
         if not wanted and not process:

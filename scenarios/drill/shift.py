@@ -13,22 +13,22 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from scenarios.drill.changes import changes
+from scenarios.drill.changes import list_changes
 from scenarios.drill.console import COMPARISON, Console
-from scenarios.drill.deeds import Deed
+from scenarios.drill.deeds import DrillAction
 from scenarios.drill.driver import Answer as Answer
 from scenarios.drill.driver import Driver
-from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.scoring import Done, Log, Played, Remark
-from scenarios.drill.seen import Change, SeenBatch
+from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark
+from scenarios.drill.seen import BatchObservation, Change
 from scenarios.records.outcome import AlertFired
 
-PACE_EVERY_S = 1.5  # how often the host's load is sampled during a batch
+LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
 
 
-class Shift:
+class DrillSession:
     """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
 
     Attributes:
@@ -39,7 +39,13 @@ class Shift:
     """
 
     def __init__(
-        self, plan: Plan, script: tuple[Deed, ...], scale: float, journal: Journal, driver: Driver, console: Console
+        self,
+        plan: Plan,
+        script: tuple[DrillAction, ...],
+        scale: float,
+        journal: Journal,
+        driver: Driver,
+        console: Console,
     ) -> None:
         self._plan = plan
         self._script = script
@@ -49,13 +55,13 @@ class Shift:
         self._console = console
         self._released = asyncio.Event()  # cleared while an instructor holds the next batch
         self._released.set()
-        self.by_hand = False
-        self.pace: Callable[[], float] = lambda: 1.0
+        self.interactive = False
+        self.required_scale: Callable[[], float] = lambda: 1.0
         self.measuring = False
 
     # ---- running the drill
 
-    async def play(self) -> Log:
+    async def run(self) -> DrillLog:
         """Run the drill to its end and return its log."""
         async with self._driver.start():
             async with asyncio.TaskGroup() as tasks:
@@ -69,23 +75,23 @@ class Shift:
                 self._journal.announce(f"drill finished; {COMPARISON}")
             return self.log(await self._driver.unmitigated_violations())
 
-    def go_on(self, before: TakenUp) -> None:
+    def resume(self, before: ClaimedCheckpoint) -> None:
         """Restore an interrupted drill. The batch that was running at the interruption will run again."""
         observations = [self._driver.load_observation(batch) for batch in before.log.batches]
         self._journal.restore(before.log, self._plan, observations)
         self._console.resume()
         self._driver.resume(before)
 
-    def at_rest(self) -> Rest | None:
+    def resume_state(self) -> ResumeState | None:
         """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
-        return self._driver.resume_state() if self.by_hand else None
+        return self._driver.resume_state() if self.interactive else None
 
-    def log(self, untouched: int | None = None) -> Log:
+    def log(self, untouched: int | None = None) -> DrillLog:
         """Return the log so far. `untouched` is the unmitigated violation count; it defaults to the worst batch's."""
         journal = self._journal
         if untouched is None:
             untouched = max((batch.violations for batch in journal.affected), default=0)
-        return Log(
+        return DrillLog(
             self._plan,
             tuple(journal.batches),
             tuple(journal.actions),
@@ -121,7 +127,7 @@ class Shift:
             await self._wait_for_next_batch(began_s + interval_s)
 
     def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
-        return self._console.resolved or (self._journal.recovered and script_task.done() and not self.by_hand)
+        return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
 
     async def _wait_for_next_batch(self, until_s: float) -> None:
         """Sleep until the next batch is due or the trainee resolves the incident."""
@@ -135,17 +141,17 @@ class Shift:
             self._journal.running = True
             result = await self._run_sampling_load(batch)
             self._journal.add_batch(result, self._driver.observe())
-            if not result.strained or self._console.resolved:
+            if not result.invalid or self._console.resolved:
                 return
 
-    async def _run_sampling_load(self, batch: Batch) -> Played:
+    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
         """Run a batch, and mark it `busy` if the host was overloaded in more than half of the load samples."""
         samples: list[float] = []
 
         async def sample() -> None:
             while True:
-                await asyncio.sleep(PACE_EVERY_S)
-                samples.append(await asyncio.to_thread(self.pace))
+                await asyncio.sleep(LOAD_SAMPLE_INTERVAL_S)
+                samples.append(await asyncio.to_thread(self.required_scale))
 
         async with asyncio.TaskGroup() as tasks:
             sampler = tasks.create_task(sample())
@@ -158,11 +164,11 @@ class Shift:
 
     # ---- commands of the trainee and the instructor
 
-    def do(self, deed: Deed) -> str:
+    def perform(self, deed: DrillAction) -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
         return self._console.perform(deed)
 
-    def remark(self, kind: str, text: str) -> None:
+    def add_remark(self, kind: str, text: str) -> None:
         """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
         self._journal.add_remark(kind, text)
 
@@ -170,7 +176,7 @@ class Shift:
         """Inject an instructor's fault command and describe when it will run. The result goes to `answer`."""
         return self._driver.inject(line, answer)
 
-    def wait(self, until_told: bool) -> None:
+    def set_hold(self, until_told: bool) -> None:
         """Hold the next batch (True) or release it (False)."""
         if until_told:
             self._released.clear()
@@ -185,11 +191,11 @@ class Shift:
         return self._journal.listeners
 
     @property
-    def batches(self) -> list[Played]:
+    def batches(self) -> list[BatchResult]:
         return self._journal.batches
 
     @property
-    def deeds(self) -> list[Done]:
+    def actions(self) -> list[ActionRecord]:
         return self._journal.actions
 
     @property
@@ -201,38 +207,38 @@ class Shift:
         return self._journal.remarks
 
     @property
-    def now(self) -> Batch | None:
+    def current_batch(self) -> Batch | None:
         """The batch that is running, or the last one that ran."""
         return self._journal.current
 
     @property
-    def now_began_s(self) -> float:
+    def batch_began_s(self) -> float:
         """When the latest batch started, on the monotonic clock."""
         return self._journal.batch_began_s
 
     @property
-    def seen(self) -> list[SeenBatch]:
+    def observations(self) -> list[BatchObservation]:
         """What the trainee can see of each completed batch. Only the last one has its log lines."""
         return self._journal.observations
 
     @property
-    def at_work(self) -> SeenBatch | None:
+    def live_observation(self) -> BatchObservation | None:
         """What the trainee can see of the running batch so far; None between batches."""
         if not self._journal.running:
             return None
         return replace(self._driver.observe(live=True), opened_s=self._journal.batch_offset_s)
 
-    def earlier(self, batch: Played) -> SeenBatch:
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
         return self._driver.load_observation(batch)
 
     @property
-    def files(self) -> tuple[str, ...]:
+    def log_files(self) -> tuple[str, ...]:
         """The log files that can be pinned."""
         return self._console.log_files
 
     @property
-    def where(self) -> str:
+    def progress(self) -> str:
         """A one-line summary of the last completed batch and whether another is running."""
         return self._journal.progress
 
@@ -242,7 +248,7 @@ class Shift:
         return self._console.status
 
     @property
-    def toggles(self) -> dict[str, str]:
+    def settings(self) -> dict[str, str]:
         """The service settings, including changes that apply from the next batch."""
         return self._driver.settings
 
@@ -253,7 +259,7 @@ class Shift:
         running = None
         if journal.running and journal.batch_began_s:
             running = round(journal.batch_offset_s, 3), self._driver.settings
-        return changes(journal.batches, journal.actions, running)
+        return list_changes(journal.batches, journal.actions, running)
 
     @property
     def held(self) -> bool:
@@ -261,7 +267,7 @@ class Shift:
         return not self._released.is_set()
 
     @property
-    def declared_over(self) -> bool:
+    def resolve_requested(self) -> bool:
         """Whether the trainee's last `resolve` came after a clean batch."""
         return self._console.resolve_requested
 

@@ -17,26 +17,31 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.card.model import Card
-from scenarios.drill.history import FORMAT, OPEN_NAME, TakenUp, Unfinished, resting, write
-from scenarios.drill.scoring import scored
-from scenarios.drill.shift import Shift
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.history import FORMAT, OPEN_NAME, Checkpoint, ClaimedCheckpoint, list_resumable, write
+from scenarios.drill.scoring import score_drill
+from scenarios.drill.shift import DrillSession
 
 
-def take_up(folder: Path | None, seed: int | None) -> TakenUp | None:
+def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:
     """Claim the newest resumable drill, or the newest with `seed`, by renaming its file. Return None if none is."""
-    for path, drill in reversed(resting(folder)):
+    for path, drill in reversed(list_resumable(folder)):
         if seed in (None, drill.log.plan.seed) and drill.rest is not None:
             own = _checkpoint_path(path.parent)
             with suppress(FileNotFoundError):  # another terminal claimed it first
                 path.rename(own)
-                return TakenUp(own, drill.log, drill.rest, drill.blind)
+                return ClaimedCheckpoint(own, drill.log, drill.rest, drill.blind)
     return None
 
 
 @contextmanager
-def kept_meanwhile(
-    folder: Path | None, shift: Shift, card: Card, *, blind: bool, before: TakenUp | None = None
+def checkpointing(
+    folder: Path | None,
+    shift: DrillSession,
+    card: IncidentSpec,
+    *,
+    blind: bool,
+    before: ClaimedCheckpoint | None = None,
 ) -> Iterator[Path | None]:
     """Write a checkpoint after each drill event and yield its path. `before` is the checkpoint being resumed.
 
@@ -53,7 +58,15 @@ def kept_meanwhile(
         with suppress(EnvironmentFailed):  # a full disk is reported when the final result is saved
             write(
                 path,
-                Unfinished(FORMAT, time.time(), blind, log, scored(log, card.drill), ended=False, rest=shift.at_rest()),
+                Checkpoint(
+                    FORMAT,
+                    time.time(),
+                    blind,
+                    log,
+                    score_drill(log, card.drill),
+                    ended=False,
+                    rest=shift.resume_state(),
+                ),
             )
 
     write_checkpoint()

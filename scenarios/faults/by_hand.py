@@ -13,7 +13,7 @@ from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Re
 from cluster.core.errors import UsageError
 from scenarios import process_messages as control
 from scenarios.card.faults import Fault, Verb
-from scenarios.faults.links_by_hand import LinksByHand
+from scenarios.faults.links_by_hand import ManualLinkFaults
 from scenarios.faults.timeline import Timeline
 from scenarios.lines import now_ns
 from scenarios.records import HAND
@@ -25,7 +25,7 @@ VERBS = (
 _STATE_WORDS = {"up": "is running", "paused": "is paused", "gone": "is down"}
 
 
-class ByHand:
+class ManualFaults:
     """Dispatches manual commands to the process, link and clock fault handlers.
 
     `own` names the spec's application processes, whose clocks can be skewed. `order(process, message)` sends a control
@@ -35,9 +35,9 @@ class ByHand:
     def __init__(
         self,
         timeline: Timeline,
-        links: LinksByHand,
+        links: ManualLinkFaults,
         own: Container[str],
-        order: Callable[[str, control.Order], None],
+        order: Callable[[str, control.RunnerMessage], None],
         turn: Callable[[str, str], None],
     ) -> None:
         self._timeline = timeline
@@ -47,7 +47,7 @@ class ByHand:
         self._send = order
         self._change_setting = turn
 
-    def obey(self, command: Command) -> str:
+    def execute(self, command: Command) -> str:
         """Execute a command and describe it. Raise `UsageError` if an incident run does not support it now."""
         match command:
             case Pause(targets=targets, for_us=for_us):
@@ -68,16 +68,18 @@ class ByHand:
                 return self._arm(command)
             case SetToggle(toggle=toggle, value=value):
                 self._change_setting(toggle, value)
-                self._timeline.log.done_by_hand("set", f"{toggle}={value}", now_ns() // 1_000)
+                self._timeline.log.log_manual_action("set", f"{toggle}={value}", now_ns() // 1_000)
                 return f"{toggle} set to {value}"
             case Type(editor=editor, text=text):
                 self._require_state(editor, ("up",))
                 self._send(editor, control.Type(text))
-                self._timeline.log.done_by_hand("type", editor, now_ns() // 1_000)
+                self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
                 return f"{editor} types {text}"
-        result = self._links.obey(command)
+        result = self._links.execute(command)
         if not result:
-            result = self._timeline.clocks.obey(command, self._timeline.adopt, self._skewable_processes())
+            result = self._timeline.clocks.execute(
+                command, self._timeline.create_manual_step, self._skewable_processes()
+            )
         if result:
             return result
         raise UsageError(f"{type(command).__name__.lower()} is not available in an incident run; use {VERBS}")
@@ -96,13 +98,17 @@ class ByHand:
         for name in targets:
             self._require_state(name, states)
         for name in targets:
-            step = self._timeline.adopt(Fault(do=do, target=name, on=HAND), ms=for_us / 1_000 if for_us else None)
+            step = self._timeline.create_manual_step(
+                Fault(do=do, target=name, on=HAND), ms=for_us / 1_000 if for_us else None
+            )
             self._processes.begin(step, (name,))
         return f"{do} {' '.join(targets)}"
 
-    def found_stopped(self, name: str, at_us: int) -> None:
+    def record_external_stop(self, name: str, at_us: int) -> None:
         """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
-        self._processes.begin(self._timeline.adopt(Fault(do="pause", target=name, on=HAND)), (name,), by_itself=True)
+        self._processes.begin(
+            self._timeline.create_manual_step(Fault(do="pause", target=name, on=HAND)), (name,), by_itself=True
+        )
         self._processes.stopped(name, at_us)
 
     def _resume(self, targets: tuple[str, ...]) -> str:
@@ -138,5 +144,5 @@ class ByHand:
             raise UsageError(f"cannot arm a failpoint: {name} is not running")
         do: Verb = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
         ms = command.for_us / 1_000 if command.for_us else None
-        self._send(name, self._timeline.arm_by_hand(command.failpoint, name, do, ms))
+        self._send(name, self._timeline.arm_manually(command.failpoint, name, do, ms))
         return f"armed: {command.predicted_effect()}"

@@ -31,7 +31,7 @@ class ClockFaults:
         # Process -> (total skew sent, step, whether the step begins or ends).
         self._unconfirmed: dict[str, list[tuple[float, Step, bool]]] = {}
 
-    def obey(self, command: Command, adopt: Callable[..., Step], have_clocks: Container[str]) -> str:
+    def execute(self, command: Command, adopt: Callable[..., Step], have_clocks: Container[str]) -> str:
         """Execute and describe a manual `skew`; return "" for other commands. Raise `UsageError` for a bad target."""
         if not isinstance(command, Skew):
             return ""
@@ -76,7 +76,7 @@ class ClockFaults:
             if skew == skew_ms:
                 return
 
-    def welcome(self, name: str) -> None:
+    def resync(self, name: str) -> None:
         """Resend the active skew to a process that has just connected."""
         if self._active_steps.get(name):
             self._send_skew(name, self._skew_ms(name))

@@ -12,13 +12,13 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 
-from scenarios.card.faults import ON_ANSWERS, Fault
-from scenarios.card.links import ActiveLinkFault, AnswerFault, Pair, Rule, rules_by_link
+from scenarios.card.faults import RESPONSE_VERBS, Fault
+from scenarios.card.links import ActiveLinkFault, LinkRule, Pair, ResponseFault, rules_by_link
 from scenarios.faults.log import FaultLog, Later, Step
 from scenarios.lines import now_ns
 
 
-class Edge(Protocol):
+class LinkInjector(Protocol):
     """Applies rules to a set of links, and acknowledges later through `Timeline.applied`. The newest version wins."""
 
     @property
@@ -28,14 +28,14 @@ class Edge(Protocol):
     def pairs(self) -> frozenset[Pair]:
         """The links that this injector controls."""
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         """Replace all rules. `rules` covers only this injector's links; a link without a rule is healthy."""
 
 
 class LinkFaults:
     """Tracks the active link faults of a run and keeps all injectors up to date."""
 
-    def __init__(self, log: FaultLog, edges: Iterable[Edge], later: Later) -> None:
+    def __init__(self, log: FaultLog, edges: Iterable[LinkInjector], later: Later) -> None:
         self._log = log
         self._edges = tuple(edges)
         self._later = later
@@ -51,17 +51,17 @@ class LinkFaults:
         return frozenset(pair for edge in self._edges for pair in edge.pairs)
 
     @property
-    def rules(self) -> dict[Pair, Rule]:
+    def rules(self) -> dict[Pair, LinkRule]:
         """The current rule of each faulty link."""
         return rules_by_link(self._active.values(), self._resets)
 
-    def welcome(self, name: str) -> None:
+    def resync(self, name: str) -> None:
         """Resend the current rules if the process that has just connected is a restarted injector."""
         for edge in self._edges:
             if edge.name == name and self._version:
                 edge.apply(self._version, self._rules_of(edge))
 
-    def _rules_of(self, edge: Edge) -> dict[Pair, Rule]:
+    def _rules_of(self, edge: LinkInjector) -> dict[Pair, LinkRule]:
         return {pair: rule for pair, rule in self.rules.items() if pair in edge.pairs}
 
     def begin(self, step: Step, pairs: frozenset[Pair]) -> None:
@@ -113,9 +113,9 @@ def values_of(fault: Fault) -> tuple[str, ...]:
 def _active_fault(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
     answers = None
-    if fault.do in ON_ANSWERS:
+    if fault.do in RESPONSE_VERBS:
         hold_ms = step.ms if fault.do == "hold_response" else None
-        answers = AnswerFault(
+        answers = ResponseFault(
             step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms
         )
     return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, answers)

@@ -14,7 +14,7 @@ import msgspec
 from cluster.commands.model import Command, Cut, DropResponse, HoldResponse, Isolate, Links, Slow, Spoil
 from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault, Verb
-from scenarios.card.links import Pair, Sides, pairs_of
+from scenarios.card.links import Pair, Sides, crossing_pairs
 from scenarios.faults.links import LinkFaults
 from scenarios.faults.log import Step
 from scenarios.records import HAND
@@ -39,7 +39,7 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
     where: dict[str, tuple[str, ...]] = {}  # response faults: which requests
 
 
-class LinksByHand:
+class ManualLinkFaults:
     """Converts link commands to steps, and remembers the steps for `heal`.
 
     `adopt` creates a numbered step, and `members` resolves a name or role to processes. `streams` are the links that
@@ -69,7 +69,7 @@ class LinksByHand:
             f"; supported links: {', '.join(listed)}{', …' if len(links) > LINKS_LISTED_MAX else ''}" if listed else ""
         )
 
-    def obey(self, command: Command) -> str:
+    def execute(self, command: Command) -> str:
         """Execute and describe a link command; return "" for other commands. Raise `UsageError` if unsupported."""
         request = self._request_of(command)
         if request is None:
@@ -88,7 +88,7 @@ class LinksByHand:
         match command:
             case Cut(sides=sides, one_way=one_way, for_us=for_us):
                 joined = (" > " if one_way else " | ").join(" ".join(side) for side in sides)
-                return _LinkFaultRequest("cut", joined, pairs_of(Sides(sides, one_way), self._members), for_us)
+                return _LinkFaultRequest("cut", joined, crossing_pairs(Sides(sides, one_way), self._members), for_us)
             case Isolate(targets=targets, for_us=for_us):
                 return _LinkFaultRequest("cut", f"{' '.join(targets)} | all others", self._links_of(targets), for_us)
             case Slow(links=links, for_us=for_us, delay_us=delay_us, jitter_us=jitter_us):
@@ -120,7 +120,7 @@ class LinksByHand:
     def _links_between(self, links: Links) -> frozenset[Pair]:
         if not links.target:
             return self._links_of(links.source)
-        return pairs_of(Sides((links.source, links.target), one_way=True), self._members)
+        return crossing_pairs(Sides((links.source, links.target), one_way=True), self._members)
 
     def _links_of(self, words: Iterable[str]) -> frozenset[Pair]:
         """Return every link from or to the named processes."""

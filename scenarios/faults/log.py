@@ -16,14 +16,14 @@ from typing import Any
 
 import msgspec
 
-from scenarios.card.faults import ON_ANSWERS, ON_LINKS, Fault
-from scenarios.card.model import holds
-from scenarios.card.parts import Trigger, length_ms, read_trigger
+from scenarios.card.faults import LINK_VERBS, RESPONSE_VERBS, Fault
+from scenarios.card.model import condition_holds
+from scenarios.card.parts import Trigger, duration_ms, read_trigger
 from scenarios.lines import LineFile, now_ns
 from scenarios.records import HAND, Records
 
 Later = Callable[[float, Callable[[], None]], None]  # calls back after a delay in ms, unless the run has ended
-BY_HAND = -1  # the logged index of every manual step; in memory, their indexes count down from here
+MANUAL_INDEX = -1  # the logged index of every manual step; in memory, their indexes count down from here
 _PHASES = ("chosen", "landed", "hit", "ended")
 _RUN_SPECIFIC_FIELDS = ("mono_ns", "who")
 
@@ -42,27 +42,29 @@ class Step(msgspec.Struct, frozen=True, eq=False):
     skew_ms: float = 0.0
 
     @property
-    def by_hand(self) -> bool:
+    def is_manual(self) -> bool:
         """Whether the user injected this step, and may therefore also undo it."""
-        return self.index <= BY_HAND
+        return self.index <= MANUAL_INDEX
 
     @property
     def has_end(self) -> bool:
         """Whether the step stays active for a while, as opposed to being instantaneous and never undone."""
         return (
-            self.ms is not None or self.fault.do == "pause" or (self.fault.do in ON_LINKS and self.fault.do != "reset")
+            self.ms is not None
+            or self.fault.do == "pause"
+            or (self.fault.do in LINK_VERBS and self.fault.do != "reset")
         )
 
     @property
     def undone_after_ms(self) -> float | None:
-        return None if self.fault.do in ON_ANSWERS else self.ms
+        return None if self.fault.do in RESPONSE_VERBS else self.ms
 
 
-def steps_of(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) -> tuple[Step, ...]:
+def build_steps(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) -> tuple[Step, ...]:
     """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
 
     def length(text: str | float) -> float:
-        return length_ms(text, toggles, scale)
+        return duration_ms(text, toggles, scale)
 
     return tuple(
         Step(
@@ -77,7 +79,7 @@ def steps_of(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) 
             fault.skew_ms * scale,
         )
         for index, fault in enumerate(faults)
-        if holds(fault.when, toggles)
+        if condition_holds(fault.when, toggles)
     )
 
 
@@ -105,7 +107,7 @@ class FaultLog:
         del self._awaiting_start[step]
         self._landed.add(step)
         self._write(step, "landed", at_us, who=self._targets[step])
-        if step.has_end or step.by_hand:
+        if step.has_end or step.is_manual:
             self._awaiting_end[step] = set(self._targets[step])
         return True
 
@@ -130,11 +132,11 @@ class FaultLog:
                 self._write(step, "ended", at_us)
         self._awaiting_end.clear()
 
-    def done_by_hand(self, do: str, target: str, at_us: int) -> None:
+    def log_manual_action(self, do: str, target: str, at_us: int) -> None:
         """Log an instantaneous manual action that has no step, such as a setting change."""
         self._file.write(
             {
-                "step": BY_HAND,
+                "step": MANUAL_INDEX,
                 "phase": "landed",
                 "do": do,
                 "target": target,
@@ -144,13 +146,13 @@ class FaultLog:
             }
         )
 
-    def chosen_by_hand(self, step: Step) -> None:
+    def log_approval(self, step: Step) -> None:
         """Log that the user approved one of the spec's steps when prompted."""
         self._write(step, "chosen", now_ns() // 1_000)
 
     def _write(self, step: Step, phase: str, at_us: int, **more: Any) -> None:
         fault = step.fault
-        number = max(step.index, BY_HAND)
+        number = max(step.index, MANUAL_INDEX)
         line = {
             "step": number,
             "phase": phase,

@@ -84,7 +84,7 @@ class ProcessFaults:
 
     def heal(self, name: str) -> None:
         """Resume a process at the user's request. This is logged as a manual action unless the pause was manual."""
-        if not any(step.by_hand for step in self._pauses.get(name, ())):
+        if not any(step.is_manual for step in self._pauses.get(name, ())):
             self._healed.add(name)
         self._wake(name)
 
@@ -95,7 +95,7 @@ class ProcessFaults:
     def continued(self, name: str, at_us: int) -> None:
         self.states[name] = "up"
         if name in self._healed:
-            self._log.done_by_hand("heal", name, at_us)
+            self._log.log_manual_action("heal", name, at_us)
         self._end_pauses(name, at_us)
 
     def _end_pauses(self, name: str, at_us: int) -> None:
@@ -117,17 +117,17 @@ class ProcessFaults:
         return bool(requested)
 
     @property
-    def paused_processes(self) -> frozenset[str]:
+    def pending_pauses(self) -> frozenset[str]:
         """The processes with a requested pause that the kernel has not confirmed yet."""
         return frozenset(name for name, due in self._requested.items() if any(step.fault.do == "pause" for step in due))
 
-    def ends(self, name: str) -> bool:
+    def exit_pending(self, name: str) -> bool:
         """Return whether a step has requested the process's exit and the kernel has not confirmed it yet."""
         return any(step.fault.do in _ENDS for step in self._requested.get(name, ()))
 
     def _process_ended(self, step: Step, name: str, at_us: int) -> None:
         self._log.landed(step, name, at_us)
-        if step.ms is not None or step.by_hand:
+        if step.ms is not None or step.is_manual:
             self._keeping_down.setdefault(name, []).append(step)
         if step.ms is not None:
             self._later(step.ms, lambda: self._restart_when_due(step, name))

@@ -18,12 +18,12 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.faults import ON_LINKS, Fault, Verb
-from scenarios.card.links import pairs_of, read_sides
+from scenarios.card.faults import LINK_VERBS, Fault, Verb
+from scenarios.card.links import crossing_pairs, read_sides
 from scenarios.card.parts import Trigger
 from scenarios.faults.clocks import ClockFaults
-from scenarios.faults.links import Edge, LinkFaults, values_of
-from scenarios.faults.log import BY_HAND, FaultLog, Step, steps_of
+from scenarios.faults.links import LinkFaults, LinkInjector, values_of
+from scenarios.faults.log import MANUAL_INDEX, FaultLog, Step, build_steps
 from scenarios.faults.processes import ProcessFaults
 from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import Arm
@@ -56,7 +56,7 @@ class Actuators(msgspec.Struct, frozen=True):
 
     send: Callable[[str, signal.Signals], None]
     restart: Callable[[str], bool]
-    edges: tuple[Edge, ...] = ()
+    edges: tuple[LinkInjector, ...] = ()
     members: Callable[[str], tuple[str, ...]] = _itself
     skew: Callable[[str, float], None] = _do_nothing
     arm: Callable[[str, Arm], None] = _do_nothing
@@ -73,7 +73,7 @@ class Timeline:
     def __init__(
         self, faults: tuple[Fault, ...], toggles: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators
     ) -> None:
-        self._steps = steps_of(faults, toggles, scale)
+        self._steps = build_steps(faults, toggles, scale)
         self._by_index = {step.index: step for step in self._steps}
         self._members = actuators.members
         self.arm_process = actuators.arm
@@ -92,7 +92,7 @@ class Timeline:
         self._prompted: set[Step] = set()
         self._approved: set[Step] = set()
 
-    def adopt(self, fault: Fault, **numbers: Any) -> Step:
+    def create_manual_step(self, fault: Fault, **numbers: Any) -> Step:
         """Create and register a step for a manual fault. `numbers` overrides fields of `Step`."""
         self._manual_count += 1
         blank: dict[str, Any] = {
@@ -103,14 +103,14 @@ class Timeline:
             "delay_ms": 0.0,
             "jitter_ms": 0.0,
         }
-        step = Step(BY_HAND - self._manual_count, fault, **{**blank, **numbers})
+        step = Step(MANUAL_INDEX - self._manual_count, fault, **{**blank, **numbers})
         self._by_index[step.index] = step
         return step
 
-    def arm_by_hand(self, event: str, process: str, do: Verb, ms: float | None) -> Arm:
+    def arm_manually(self, event: str, process: str, do: Verb, ms: float | None) -> Arm:
         """Create a manual step for the next hit of a failpoint, even after a restart, and return its `Arm` message."""
         nth = self._event_counts[event, process] + 1
-        step = self.adopt(
+        step = self.create_manual_step(
             Fault(do=do, target=process, on=HAND, nth=nth), on=Trigger("failpoint", event, process), ms=ms
         )
         self._steps = (*self._steps, step)
@@ -126,19 +126,19 @@ class Timeline:
             if step.at_ms == 0 or (step.fault.do == "delay" and self._needs_decision(step)):
                 self._begin(step)
 
-    def go(self) -> None:
+    def start(self) -> None:
         """Start the timers of the timed steps. Call this when the workload starts."""
         for step in self._steps:
             if step.at_ms:
                 self.later(step.at_ms, lambda step=step: self._begin(step))  # type: ignore[misc]
 
     @property
-    def coming(self) -> set[str]:
+    def pending(self) -> set[str]:
         """The scheduled steps that have not landed yet. The run must not end before they do."""
         return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_landed(step)}
 
     @property
-    def not_in_force(self) -> set[str]:
+    def pending_at_start(self) -> set[str]:
         """The steps at time 0 that have not landed yet. The workload must not start before they do."""
         return {f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_landed(step)}
 
@@ -167,7 +167,7 @@ class Timeline:
         do = "pause" if self._needs_decision(step) else fault.do
         return Arm(step.on.event, do, nth, fault.hold, step.index, step.ms or 0.0) if nth > 0 else None
 
-    def heard(self, event: str, process: str) -> None:
+    def on_trace_event(self, event: str, process: str) -> None:
         """Count a trace event and start the steps that it triggers."""
         self._event_counts[event, process] += 1
         for step in self._steps:
@@ -177,7 +177,7 @@ class Timeline:
             if step.fault.nth == self._event_counts[event, process]:
                 self._begin_after(step, step.after_ms)
 
-    def acting(self, process: str, index: int, value: str) -> None:
+    def on_failpoint(self, process: str, index: int, value: str) -> None:
         """Handle a process's report that it has reached the armed failpoint of step `index`."""
         step = self._by_index[index]
         self._hits[index, value] += 1
@@ -205,7 +205,7 @@ class Timeline:
         else:
             self._start_or_retry(step)
 
-    def happen(self, step: Step, process: str = "") -> None:
+    def approve(self, step: Step, process: str = "") -> None:
         """Run a step that the user approved. `process` is the one waiting at the step's failpoint, if any."""
         self._approved.add(step)
         if step.fault.do == "delay":
@@ -220,7 +220,7 @@ class Timeline:
 
     def _needs_decision(self, step: Step) -> bool:
         """Return whether the user must approve the step first."""
-        return self.ask is not None and not step.by_hand and step not in self._approved
+        return self.ask is not None and not step.is_manual and step not in self._approved
 
     def skip_steps(self, steps: Iterable[Step]) -> None:
         """Cancel steps that the user declined."""
@@ -237,19 +237,19 @@ class Timeline:
         if step.fault.do == "skew":
             self.clocks.begin(step, self._members(step.fault.target))
             return
-        if step.fault.do not in ON_LINKS:
+        if step.fault.do not in LINK_VERBS:
             self.processes.begin(step, self._members(step.fault.target))
             return
         sides = read_sides(step.fault.target)
         assert sides is not None
-        self.links.begin(step, pairs_of(sides, self._members))
+        self.links.begin(step, crossing_pairs(sides, self._members))
 
     # ---- reports from link injectors
 
     def applied(self, edge: str, version: int) -> None:
         self.links.applied(edge, version, now_ns() // 1_000)
 
-    def caught(self, index: int, value: str) -> None:
+    def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`."""
         step = self._by_index[index]
         self.log.hit(step, value, now_ns() // 1_000)

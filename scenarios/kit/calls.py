@@ -4,7 +4,7 @@ A request has a method name and keyword arguments; a response has an HTTP-style 
 
 Invariants:
 - There is no authentication: the sockets are in the run's private directory.
-- A timeout or a lost connection raises `Undecided`: the call may have taken effect. `Unreached` means it was not sent.
+- A timeout or a lost connection raises `OutcomeUnknown`: the call may have taken effect. `Unreached` means it was not sent.
 - Both sides limit each connection to `IN_FLIGHT_MAX` concurrent calls.
 """
 
@@ -17,7 +17,7 @@ from typing import Any
 import msgspec
 
 from cluster.core.errors import FaultlineError, ProtocolError
-from cluster.core.errors import Undecided as Undecided
+from cluster.core.errors import OutcomeUnknown as OutcomeUnknown
 from cluster.net.connection import FramedConnection
 from cluster.net.framing import Codec
 
@@ -149,14 +149,14 @@ class Caller:
                 connection = await self._open_connection()
                 return await connection.call(method, args)
         except TimeoutError:
-            raise Undecided(f"{method}: no response within {within_ms:g} ms") from None
+            raise OutcomeUnknown(f"{method}: no response within {within_ms:g} ms") from None
 
     async def call_until_answered(self, method: str, **args: Any) -> Answer:
         """Retry a call indefinitely until a response arrives. Use only for calls that are safe to repeat."""
         while True:
             try:
                 return await self.call(method, **args)
-            except (Unreached, Undecided):
+            except (Unreached, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)
 
     async def _open_connection(self) -> _Connection:
@@ -203,4 +203,4 @@ class _Connection(FramedConnection[Answer]):
     def ended(self) -> None:
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(Undecided("connection closed before the response arrived"))
+                waiting.set_exception(OutcomeUnknown("connection closed before the response arrived"))

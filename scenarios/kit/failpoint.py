@@ -20,7 +20,7 @@ from scenarios.process_messages import Arm
 EMPTY: Mapping[str, Any] = MappingProxyType({})
 HOLD_MAX_S = 20.0
 _SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
-Say = Callable[[int, str], None]
+NotifyRunner = Callable[[int, str], None]
 
 
 class Failpoints:
@@ -33,7 +33,10 @@ class Failpoints:
     """
 
     def __init__(
-        self, tell: Callable[[str], None], say: Say, act: Callable[[signal.Signals], None] = signal.raise_signal
+        self,
+        tell: Callable[[str], None],
+        say: NotifyRunner,
+        act: Callable[[signal.Signals], None] = signal.raise_signal,
     ) -> None:
         self._armed: dict[str, list[_ArmedFailpoint]] = {}
         self._trace = tell
@@ -53,7 +56,11 @@ class Failpoints:
 
 class _ArmedFailpoint:
     def __init__(
-        self, order: Arm, trace: Callable[[str], None], notify: Say, raise_signal: Callable[[signal.Signals], None]
+        self,
+        order: Arm,
+        trace: Callable[[str], None],
+        notify: NotifyRunner,
+        raise_signal: Callable[[signal.Signals], None],
     ) -> None:
         self._order = order
         self._trace = trace

@@ -6,7 +6,7 @@ upstream process, which must serve the RPC method `serve(user, gateway, requests
 Invariants:
 - Only the limiter decides admission, and the service never sees a rejected request.
 - The requests of a pipeline (a batch) are checked in order and forwarded together.
-- At most `DECIDING_MAX` pipelines per user are checked concurrently, so that requests admitted gradually by a slow
+- At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently, so that requests admitted gradually by a slow
   limiter do not arrive as one burst. Users never wait for each other.
 """
 
@@ -17,11 +17,11 @@ from collections.abc import Callable
 from typing import Any
 from weakref import WeakValueDictionary
 
-from scenarios.kit.calls import OK, Caller, Undecided, Unreached, serve
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached, serve
 from scenarios.kit.limiter import Limiter
 from scenarios.kit.process import Process
 
-DECIDING_MAX = 4  # concurrent pipelines per user
+PIPELINES_PER_USER_MAX = 4  # concurrent pipelines per user
 BAD_GATEWAY = 502  # the service did not respond, so the outcome of the forwarded requests is unknown
 
 
@@ -60,7 +60,7 @@ class Gateway:
         status is `BAD_GATEWAY` if the service did not respond, and `OK` otherwise.
         """
         user = args["user"]
-        slots = self._deciding.setdefault(user, asyncio.Semaphore(DECIDING_MAX))
+        slots = self._deciding.setdefault(user, asyncio.Semaphore(PIPELINES_PER_USER_MAX))
         async with slots:
             limiter = self._limiter()
             passed = [request for request in args["requests"] if await limiter.admit(user, self._clock(args))]
@@ -69,6 +69,6 @@ class Gateway:
             return OK, refused
         try:
             answer = await self._service.call("serve", user=user, gateway=self._name, requests=passed)
-        except (Unreached, Undecided):
+        except (Unreached, OutcomeUnknown):
             return BAD_GATEWAY, refused
         return OK, {**refused, **answer.body}

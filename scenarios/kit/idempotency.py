@@ -31,7 +31,7 @@ SCHEMA = "CREATE TABLE IF NOT EXISTS idempotency (key TEXT PRIMARY KEY, kept BLO
 _INSERT = "INSERT INTO idempotency VALUES (?, ?)"
 _UPSERT = "INSERT OR REPLACE INTO idempotency VALUES (?, ?)"
 KEYS_MAX = 100_000
-How = Literal["done", "replayed", "busy", "mismatch"]
+ServeOutcome = Literal["done", "replayed", "busy", "mismatch"]
 StatusAndBody = tuple[int, dict[str, Any]]
 _canonical = msgspec.json.Encoder(order="deterministic")
 
@@ -51,7 +51,7 @@ class StoredResult(msgspec.Struct, frozen=True):
 
 _encode = msgspec.json.Encoder().encode
 _decode = msgspec.json.Decoder(StoredResult).decode
-StoreResult = Callable[[StatusAndBody], None]  # called inside the effect's transaction
+StoreResultCallback = Callable[[StatusAndBody], None]  # called inside the effect's transaction
 
 
 def fingerprint(request: dict[str, Any]) -> str:
@@ -151,8 +151,8 @@ class IdempotencyGuard:
         self._keys_in_progress: set[str] = set()
 
     async def serve(
-        self, key: str, request: dict[str, Any], effect: Callable[[StoreResult], Awaitable[StatusAndBody]]
-    ) -> tuple[How, StatusAndBody]:
+        self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
+    ) -> tuple[ServeOutcome, StatusAndBody]:
         """Run `effect`, or replay the result stored for `key`.
 
         `effect` receives a callback, which it must call with its `(status, body)` inside its transaction. If the
@@ -171,8 +171,8 @@ class IdempotencyGuard:
             self._keys_in_progress.discard(key)
 
     async def _serve(
-        self, key: str, request: dict[str, Any], effect: Callable[[StoreResult], Awaitable[StatusAndBody]]
-    ) -> tuple[How, StatusAndBody]:
+        self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
+    ) -> tuple[ServeOutcome, StatusAndBody]:
         request_fingerprint = fingerprint(request)
         kept = await self._store.find(key)
         if kept is not None:
@@ -194,7 +194,7 @@ class IdempotencyGuard:
             return self._replay_or_mismatch(first, request_fingerprint)
         return "done", answered
 
-    def _replay_or_mismatch(self, kept: StoredResult, request_fingerprint: str) -> tuple[How, StatusAndBody]:
+    def _replay_or_mismatch(self, kept: StoredResult, request_fingerprint: str) -> tuple[ServeOutcome, StatusAndBody]:
         if self._compares() and kept.fingerprint != request_fingerprint:
             return "mismatch", (MISMATCH, {"why": "this idempotency key was already used for a different request"})
         return "replayed", (kept.status, {**kept.body, "replayed": True})

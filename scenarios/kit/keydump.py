@@ -9,7 +9,7 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
@@ -22,7 +22,7 @@ return kind
 
 
 async def main(process: Process) -> None:
-    port = RedisPort(process.backends["redis"][0])
+    port = RedisClient(process.backends["redis"][0])
     await port.ping()
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await process.go()

@@ -6,11 +6,11 @@ import asyncio
 from contextlib import suppress
 from typing import Any, Self
 
-from cluster.backends.mqtt.client import MqttPort
+from cluster.backends.mqtt.client import MqttClient
 from cluster.core.errors import EnvironmentFailed
 from scenarios.kit.delivery import Delivery, decode, encode
 
-GOODBYE_S = 0.5
+DISCONNECT_TIMEOUT_S = 0.5
 
 
 class MqttBus:
@@ -21,7 +21,7 @@ class MqttBus:
         self._prefix = prefix
         self._client_id = f"{prefix}{name}"
         self._qos = qos
-        self._port = MqttPort(url, self._client_id, persistent=qos > 0, acks_itself=acks_itself)
+        self._port = MqttClient(url, self._client_id, persistent=qos > 0, acks_itself=acks_itself)
 
     async def __aenter__(self) -> Self:
         await self._port.__aenter__()
@@ -33,10 +33,10 @@ class MqttBus:
         This is best effort, because the run's own broker may have exited first.
         """
         with suppress(EnvironmentFailed, TimeoutError):
-            async with asyncio.timeout(GOODBYE_S):
+            async with asyncio.timeout(DISCONNECT_TIMEOUT_S):
                 await self._port.__aexit__(*failure)
                 if self._qos:
-                    async with MqttPort(self._url, self._client_id):
+                    async with MqttClient(self._url, self._client_id):
                         pass
 
     async def publish(self, topic: str, body: dict[str, Any]) -> None:

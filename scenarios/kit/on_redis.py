@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Self
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 
 # Resets the TTL. ARGV: owner, new TTL in milliseconds. Returns 0 if that owner does not hold the key.
 EXTEND = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], ARGV[2]) end return 0"
@@ -15,14 +15,14 @@ RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del'
 class OwnedRedisKeys:
     """Base class for clients of owned keys on one server. `prefix` separates runs that share the server."""
 
-    def __init__(self, port: RedisPort, prefix: str) -> None:
+    def __init__(self, port: RedisClient, prefix: str) -> None:
         self._port = port
         self._prefix = prefix
 
     @classmethod
     async def open(cls, url: str, prefix: str) -> Self:
         """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
-        port = RedisPort(url)
+        port = RedisClient(url)
         await port.ping()
         return cls(port, prefix)
 

@@ -26,7 +26,7 @@ from typing import Any
 from scenarios.kit import fence, idempotency, telling
 from scenarios.kit.calls import OK, STALE, serve
 from scenarios.kit.database import open_db, transaction
-from scenarios.kit.idempotency import IdempotencyGuard, MemoryStore, SqlStore, StatusAndBody, StoreResult
+from scenarios.kit.idempotency import IdempotencyGuard, MemoryStore, SqlStore, StatusAndBody, StoreResultCallback
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
@@ -36,7 +36,7 @@ REQUEST_METADATA = ("key", "caller", "request")
 
 
 async def main(process: Process) -> None:
-    payd = await opened(process)
+    payd = await open_payd(process)
     await serve(
         process.socket_of(process.name),
         {"charge": payd.charge, "refund": payd.refund, "status": payd.status},
@@ -45,10 +45,10 @@ async def main(process: Process) -> None:
     await process.for_ever()
 
 
-async def opened(process: Process) -> Payd:
+async def open_payd(process: Process) -> Payd:
     """Open the service's database and ledger, recovering any state from before a restart."""
     db = open_db(process.work / f"{process.name}.sqlite", telling.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
-    ledger = await telling.opened(process, db)
+    ledger = await telling.open_ledger(process, db)
     return Payd(db, ledger, process, await _idempotency_guard(process, db))
 
 
@@ -107,13 +107,15 @@ class Payd:
         if self._idempotency_guard is None or not key or self._process.toggle(self._process.args["remembers"]) == "off":
             return await self._execute_effect(kind, args, lambda _answered: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
-        effect: Callable[[StoreResult], Awaitable[StatusAndBody]] = lambda keep: self._execute_effect(kind, args, keep)  # noqa: E731
+        effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]] = lambda keep: self._execute_effect(
+            kind, args, keep
+        )  # noqa: E731
         how, answered = await self._idempotency_guard.serve(key, request, effect)
         if how != "done":
             await self._ledger.append(how, **args, receipt=answered[1].get("receipt", ""))
         return answered
 
-    async def _execute_effect(self, kind: str, args: dict[str, Any], keep: StoreResult) -> StatusAndBody:
+    async def _execute_effect(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> StatusAndBody:
         await self._process.failpoint("payd.in_flight", **args)
         row, seen = self.transact(kind, args, keep)
         if seen is not None:
@@ -123,7 +125,7 @@ class Payd:
         await self._process.failpoint("payd.committed", **args)
         return OK, {"receipt": _receipt(kind, row)}
 
-    def transact(self, kind: str, args: dict[str, Any], keep: StoreResult) -> tuple[int, int | None]:
+    def transact(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> tuple[int, int | None]:
         """Check the fencing token and record the effect in one transaction.
 
         Return `(row ID, None)` on success, or `(0, newer token)` if the token is stale.
@@ -131,13 +133,13 @@ class Payd:
         with transaction(self._db):
             return self._insert_entry(kind, args, keep)
 
-    def _insert_entry(self, kind: str, args: dict[str, Any], keep: StoreResult) -> tuple[int, int | None]:
+    def _insert_entry(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> tuple[int, int | None]:
         seen = None
         if self._process.toggle("fencing", "off") == "on":
             seen = fence.admit(self._db, args["order"], args["token"])
         row = 0
         if seen is None:
-            row = telling.enter(self._db, kind, args, args.get("order")).row
+            row = telling.insert_entry(self._db, kind, args, args.get("order")).row
             keep((OK, {"receipt": _receipt(kind, row)}))
         return row, seen
 

@@ -30,8 +30,8 @@ from scenarios.kit.failpoint import Failpoints
 from scenarios.kit.history import History
 from scenarios.lines import LineFile, now_ns, on_lost_record
 from scenarios.process_messages import (
-    ORDERS,
-    WORDS,
+    PROCESS_CODEC,
+    RUNNER_CODEC,
     Acting,
     Arm,
     Armed,
@@ -39,9 +39,10 @@ from scenarios.process_messages import (
     Finish,
     Go,
     Hello,
-    Order,
+    ProcessMessage,
     Ready,
     Route,
+    RunnerMessage,
     Set,
     Skew,
     Skewed,
@@ -49,7 +50,6 @@ from scenarios.process_messages import (
     Traced,
     Type,
     Unwritten,
-    Word,
 )
 
 
@@ -189,16 +189,16 @@ class Process:
         self.ready()
         await asyncio.get_running_loop().create_future()
 
-    def say(self, word: Word) -> None:
+    def say(self, word: ProcessMessage) -> None:
         """Send a control message to the runner."""
-        self._connection.send(WORDS, word)
+        self._connection.send(PROCESS_CODEC, word)
 
 
-class _Connection(FramedConnection[Order]):
+class _Connection(FramedConnection[RunnerMessage]):
     """The control connection to the runner. A disconnect or an invalid message ends the process."""
 
     def __init__(self) -> None:
-        super().__init__(ORDERS)
+        super().__init__(RUNNER_CODEC)
         self.go = asyncio.Event()
         self.over = asyncio.Event()
         self._process: Process | None = None
@@ -209,7 +209,7 @@ class _Connection(FramedConnection[Order]):
     def ended(self) -> None:
         self.over.set()
 
-    def received(self, message: Order) -> None:
+    def received(self, message: RunnerMessage) -> None:
         match message:
             case Go():
                 self.go.set()

@@ -29,11 +29,11 @@ from cluster.faults.plan import LinkFault, compose_links
 from cluster.net.framing import HEADER_BYTES, FrameSplitter
 from cluster.runtime.platform import set_connection_option
 from cluster.workload.run_clock import now_us
-from scenarios.card.links import STANDS, Pair, Rule
+from scenarios.card.links import PROXY_STARTED_EVENT, LinkRule, Pair
 from scenarios.kit.calls import ANSWERS, CALLS
 from scenarios.kit.process import Process
-from scenarios.kit.proxy_answers import AnswerFaults, OpenCalls
-from scenarios.kit.proxy_callers import caller_of
+from scenarios.kit.proxy_answers import InFlightCalls, ResponseFaults
+from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_lane import DelayQueue
 from scenarios.process_messages import Caught as CaughtWord
 from scenarios.process_messages import Route, Routed
@@ -44,9 +44,9 @@ _RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends R
 
 async def main(process: Process) -> None:
     proxy = Proxy(process)
-    process.obey_route = proxy.obey
+    process.obey_route = proxy.apply_route
     await proxy.open()
-    process.trace(STANDS, src=process.args["src"], dst=process.args["dst"])
+    process.trace(PROXY_STARTED_EVENT, src=process.args["src"], dst=process.args["dst"])
     try:
         await process.for_ever()
     finally:
@@ -61,8 +61,8 @@ class Proxy:
         self.process = process
         self.calls: bool = args["calls"]
         self.callers: dict[str, str] = args.get("callers", {})
-        self.answer_faults = AnswerFaults()
-        self._rules: dict[Pair, Rule] = {}
+        self.answer_faults = ResponseFaults()
+        self._rules: dict[Pair, LinkRule] = {}
         self._connections: set[_Connection] = set()
         self._server: asyncio.Server | None = None
 
@@ -95,11 +95,11 @@ class Proxy:
 
     # ---- rules --------------------------------------------------------------------------------------------------
 
-    def obey(self, route: Route) -> None:
+    def apply_route(self, route: Route) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._resets(connection.caller) for connection in self._connections}
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
-        self.answer_faults.obey(answer for rule in route.rules for answer in rule.answers)
+        self.answer_faults.set_faults(answer for rule in route.rules for answer in rule.answers)
         for connection, resets in resets_before.items():
             if self._resets(connection.caller) > resets:
                 connection.reset()
@@ -107,16 +107,18 @@ class Proxy:
                 connection.apply_rules()
         self.process.say(Routed(self.process.name, route.version))
 
-    def _rules_both_ways(self, caller: str) -> tuple[Rule, Rule]:
+    def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
         """Return the rules for the forward and return directions of the caller's link."""
         called = self.process.args["dst"]
-        there, back = (self._rules.get(pair) or Rule(LinkFault(*pair)) for pair in ((caller, called), (called, caller)))
+        there, back = (
+            self._rules.get(pair) or LinkRule(LinkFault(*pair)) for pair in ((caller, called), (called, caller))
+        )
         return there, back
 
     def _resets(self, caller: str) -> int:
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
-    def refuses(self, caller: str) -> bool:
+    def should_reject(self, caller: str) -> bool:
         """Return whether to reject a new connection, because of a rule or the connection limit."""
         if len(self._connections) < CONNECTIONS_MAX:
             return any(rule.refused for rule in self._rules_both_ways(caller))
@@ -158,7 +160,7 @@ class _UnidentifiedConnection(asyncio.Protocol):
             return
         # Use a thread: the lookup takes milliseconds, and would block all other links.
         try:
-            caller = await asyncio.to_thread(caller_of, peer[1], self._proxy.callers)
+            caller = await asyncio.to_thread(identify_caller, peer[1], self._proxy.callers)
         except asyncio.CancelledError:  # the proxy is shutting down, and does not track this connection yet
             transport.abort()
             raise
@@ -177,14 +179,14 @@ class _Connection:
         self.proxy = proxy
         self.caller = caller
         there, back = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
-        self._open_calls = OpenCalls(proxy.answer_faults)
+        self._open_calls = InFlightCalls(proxy.answer_faults)
         self.near = _ConnectionEnd(self, sends=there, gets=back)
         self.far = _ConnectionEnd(self, sends=back, gets=there)
         self._dialling = False
 
     def connected(self, end: _ConnectionEnd) -> None:
         if end is self.near:
-            if self.proxy.refuses(self.caller):
+            if self.proxy.should_reject(self.caller):
                 self.reset()
                 return
             self.proxy.opened(self)
@@ -193,8 +195,8 @@ class _Connection:
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and dial the target once the link allows it."""
         there, back = self.proxy.faults(self.caller)
-        self.near.sends.obey(there)
-        self.far.sends.obey(back)
+        self.near.sends.set_fault(there)
+        self.far.sends.set_fault(back)
         # A connection handshake needs both directions.
         if not (there.cut or back.cut or self._dialling):
             self._dialling = True
@@ -217,9 +219,9 @@ class _Connection:
     def inspect_frame(self, end: _ConnectionEnd, body: bytes) -> tuple[float, bool]:
         """Return `(hold_ms, forward)` for an RPC frame. Raise `ProtocolError` if it is malformed."""
         if end is self.near:
-            self._open_calls.passes(CALLS.decode_body(body))
+            self._open_calls.track(CALLS.decode_body(body))
             return 0.0, True
-        caught = self._open_calls.of(ANSWERS.decode_body(body))
+        caught = self._open_calls.pop_claim(ANSWERS.decode_body(body))
         if caught is None:
             return 0.0, True
         process = self.proxy.process
@@ -301,7 +303,7 @@ class _ConnectionEnd(asyncio.Protocol):
             return
         for piece in self._gets.take(now_us()):
             self._transport.write(piece)
-        if self._gets.over:
+        if self._gets.finished:
             self._transport.close()
         elif (due_us := self._gets.next_due_us) is not None:
             self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / 1e6, self._connection.pump)

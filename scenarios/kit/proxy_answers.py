@@ -15,50 +15,50 @@ from collections.abc import Iterable
 import msgspec
 
 from cluster.core.errors import ProtocolError
-from scenarios.card.links import AnswerFault
+from scenarios.card.links import ResponseFault
 from scenarios.kit.calls import IN_FLIGHT_MAX, Answer, Call
 
 
-class ClaimedAnswer(msgspec.Struct, frozen=True):
+class ClaimedResponse(msgspec.Struct, frozen=True):
     """A response selected by `fault`. `value` is the request's value for the field that the fault matches on."""
 
-    fault: AnswerFault
+    fault: ResponseFault
     value: str
 
 
-class AnswerFaults:
+class ResponseFaults:
     """The active response faults and their hit counts, shared by all connections of a proxy."""
 
     def __init__(self) -> None:
-        self._faults: tuple[AnswerFault, ...] = ()
+        self._faults: tuple[ResponseFault, ...] = ()
         self._used: Counter[tuple[int, str]] = Counter()
 
-    def obey(self, faults: Iterable[AnswerFault]) -> None:
+    def set_faults(self, faults: Iterable[ResponseFault]) -> None:
         self._faults = tuple(faults)
 
-    def claim(self, call: Call) -> ClaimedAnswer | None:
+    def claim(self, call: Call) -> ClaimedResponse | None:
         """Use one hit of the first fault that matches `call` and has hits left. Return None if there is none."""
         for fault in self._faults:
             value = str(call.args.get(fault.field)) if fault.field else ""
             wanted = value in fault.values and fault.method in ("", call.method)
             if wanted and self._used[fault.step, value] < fault.hits:
                 self._used[fault.step, value] += 1
-                return ClaimedAnswer(fault, value)
+                return ClaimedResponse(fault, value)
         return None
 
-    def stands(self, caught: ClaimedAnswer) -> bool:
+    def is_active(self, caught: ClaimedResponse) -> bool:
         """Return whether the fault that claimed a response is still active."""
         return caught.fault in self._faults
 
 
-class OpenCalls:
+class InFlightCalls:
     """The in-flight requests on one connection whose responses a fault has claimed."""
 
-    def __init__(self, answer_faults: AnswerFaults) -> None:
+    def __init__(self, answer_faults: ResponseFaults) -> None:
         self._answer_faults = answer_faults
-        self._claimed_answers: dict[int, ClaimedAnswer] = {}
+        self._claimed_answers: dict[int, ClaimedResponse] = {}
 
-    def passes(self, call: Call) -> None:
+    def track(self, call: Call) -> None:
         """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
         caught = self._answer_faults.claim(call)
         if caught is not None:
@@ -66,7 +66,7 @@ class OpenCalls:
                 raise ProtocolError(f"too many calls in flight (limit {IN_FLIGHT_MAX})")
             self._claimed_answers[call.id] = caught
 
-    def of(self, answer: Answer) -> ClaimedAnswer | None:
+    def pop_claim(self, answer: Answer) -> ClaimedResponse | None:
         """Remove and return the active claim on a response, or None if it should be forwarded normally."""
         caught = self._claimed_answers.pop(answer.id, None)
-        return caught if caught is not None and self._answer_faults.stands(caught) else None
+        return caught if caught is not None and self._answer_faults.is_active(caught) else None

@@ -12,7 +12,7 @@ from pathlib import Path
 import psutil
 
 
-def caller_of(port: int, pid_files: Mapping[str, str]) -> str:
+def identify_caller(port: int, pid_files: Mapping[str, str]) -> str:
     """Return the name of the process that owns the source `port` on 127.0.0.1, or "" if no candidate does.
 
     `pid_files` maps each candidate's name to the path of its PID file.

@@ -12,7 +12,7 @@ from collections import deque
 
 import msgspec
 
-from cluster.core.types import Dice, Micros
+from cluster.core.types import Micros, Rng
 from cluster.faults.plan import LinkFault, decide
 
 WAITING_BYTES_MAX = 256 * 1024
@@ -21,7 +21,7 @@ WAITING_BYTES_MAX = 256 * 1024
 class DelayQueue:
     """A FIFO queue of chunks with release times. Set `lossy` only if chunks are whole messages, which may be lost."""
 
-    def __init__(self, dice: Dice, *, lossy: bool) -> None:
+    def __init__(self, dice: Rng, *, lossy: bool) -> None:
         self._dice = dice
         self._lossy = lossy
         self._waiting: deque[tuple[Micros, bytes]] = deque()
@@ -31,7 +31,7 @@ class DelayQueue:
         self._last_due_us: Micros = 0
         self.cut = False
 
-    def obey(self, fault: LinkFault) -> None:
+    def set_fault(self, fault: LinkFault) -> None:
         """Apply `fault` from now on. Queued chunks keep their release times."""
         self.cut = fault.cut
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
@@ -59,7 +59,7 @@ class DelayQueue:
         return self._waiting_bytes > WAITING_BYTES_MAX
 
     @property
-    def over(self) -> bool:
+    def finished(self) -> bool:
         """Whether the stream has ended, all chunks were released, and no partition hides the end."""
         return self._ended and not self._waiting and not self.cut
 

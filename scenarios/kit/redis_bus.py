@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections import deque
 from typing import Any, Self
 
-from cluster.backends.redis.streams import Entry, StreamPort
+from cluster.backends.redis.streams import Entry, StreamClient
 from scenarios.kit.delivery import Delivery, decode, encode
 
 
 class _RedisBus:
     def __init__(self, url: str, prefix: str) -> None:
         self._prefix = prefix
-        self._port = StreamPort(url)
+        self._port = StreamClient(url)
 
     async def __aenter__(self) -> Self:
         await self._port.ping()
@@ -67,10 +67,10 @@ class PubSubBus(_RedisBus):
         await self._port.publish(self._prefix + topic, encode(body))
 
     async def subscribe(self, topic: str) -> None:
-        await self._port.listen(self._prefix + topic)
+        await self._port.subscribe(self._prefix + topic)
 
     async def next(self) -> Delivery:
-        channel, body = await self._port.hear()
+        channel, body = await self._port.receive()
         self._received_count += 1
         return Delivery(channel.removeprefix(self._prefix), decode(body), str(self._received_count), None)
 

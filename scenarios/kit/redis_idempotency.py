@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.kit.idempotency import StoredResult
 
 _KEEP = "return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2])"
@@ -15,7 +15,7 @@ _encode = msgspec.json.Encoder().encode
 class RedisStore:
     """An `idempotency.Store` whose results expire after `ttl_ms`. `prefix` separates runs that share a server."""
 
-    def __init__(self, port: RedisPort, prefix: str, ttl_ms: float) -> None:
+    def __init__(self, port: RedisClient, prefix: str, ttl_ms: float) -> None:
         self._port = port
         self._prefix = prefix
         self._ttl_ms = round(ttl_ms)
@@ -23,7 +23,7 @@ class RedisStore:
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
         """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
-        port = RedisPort(url)
+        port = RedisClient(url)
         await port.ping()
         return cls(port, prefix, ttl_ms)
 

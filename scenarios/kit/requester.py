@@ -23,7 +23,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import CONFLICT, OK, Answer, Caller, Undecided, Unreached
+from scenarios.kit.calls import CONFLICT, OK, Answer, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
 
@@ -36,7 +36,7 @@ _RETRIES = {"off": 0, "on": UNTIL_CONFIRMED}
 async def main(process: Process) -> None:
     requester = Requester(process, await Caller.connect(process.socket_of(process.args["server"])))
     await process.go()
-    await requester.work_off()
+    await requester.submit_all()
 
 
 class Requester:
@@ -53,7 +53,7 @@ class Requester:
         self._backoff_s: float = args["backoff_ms"] / 1_000
         self._retries = _RETRIES[args["retries"]] if args["retries"] in _RETRIES else int(args["retries"])
 
-    async def work_off(self) -> None:
+    async def submit_all(self) -> None:
         """Submit all intents, tracing `intent.settled` for each, and then wait for `linger_ms`."""
         sequences: dict[str, list[dict[str, Any]]] = {}
         for intent in self._process.args["intents"]:
@@ -76,7 +76,7 @@ class Requester:
             answer = await self._attempt(intent, key())
             if isinstance(answer, Answer) and answer.status != CONFLICT:
                 return "ok" if answer.status == OK else "refused"
-            unanswered += isinstance(answer, Undecided)
+            unanswered += isinstance(answer, OutcomeUnknown)
             # Back off even before moving to the next intent: a server that just disconnected may be exiting.
             await asyncio.sleep(self._backoff_delay_s(answer, unanswered))
             if unanswered > self._retries:
@@ -89,7 +89,7 @@ class Requester:
         doublings: int = min(max(0, unanswered - 1), BACKOFF_DOUBLINGS)
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
-    async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | Undecided | Unreached:
+    async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | OutcomeUnknown | Unreached:
         history = self._process.history
         f = self._method
         request = {field: intent[name] for field, name in self._sends.items()}
@@ -99,7 +99,7 @@ class Requester:
             answer = await self._server.call(
                 f, within_ms=self._timeout_ms, caller=self._process.name, request=index, key=key, **request
             )
-        except Undecided as error:
+        except OutcomeUnknown as error:
             history.info(index, f, str(error))
             return error
         except Unreached as error:

@@ -11,9 +11,9 @@ from collections.abc import Mapping
 
 from cluster.backends.ringstore.client import StoreClient
 from cluster.core.ringstore.cells import newest_stamp
-from cluster.core.ringstore.messages import Read, Reply, RingAsk, Write
+from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.stamps import WALL, Stamps
+from cluster.core.ringstore.stamps import WALL, TimestampGenerator
 from cluster.core.types import MS
 from scenarios.kit.process import Process
 
@@ -36,7 +36,7 @@ class Store:
         self._process = process
         self._factors = {"": factor}
         self._placement: Placement | None = None
-        self.stamps = Stamps(clock)
+        self.stamps = TimestampGenerator(clock)
 
     def stamp(self, after: int = 0) -> int:
         """Return a write timestamp from this process's clock that is greater than `after`."""
@@ -62,12 +62,12 @@ class Store:
             over: For each column, the timestamp of the cell that was read before this write.
         """
         write = Write(key, dict(values), level, stamp, dict(over or {}))
-        return await self._client.ask(node, write, round(timeout_ms * MS))
+        return await self._client.request(node, write, round(timeout_ms * MS))
 
     async def read(self, node: str, key: str, level: str, timeout_ms: float) -> Reply:
         """Read a row through the coordinator `node`, without retrying. Check the reply's `outcome` and `cells`."""
-        reply = await self._client.ask(node, Read(key, level), round(timeout_ms * MS))
-        self.stamps.seen(newest_stamp(reply.cells), self._process.wall_us())
+        reply = await self._client.request(node, Read(key, level), round(timeout_ms * MS))
+        self.stamps.observe(newest_stamp(reply.cells), self._process.wall_us())
         return reply
 
     @property
@@ -77,7 +77,7 @@ class Store:
     async def answering(self, timeout_ms: float) -> list[str]:
         """Return the nodes that respond to a ring request within `timeout_ms`."""
         replies = await asyncio.gather(
-            *(self._client.ask(node, RingAsk(), round(timeout_ms * MS)) for node in self.nodes)
+            *(self._client.request(node, RingRequest(), round(timeout_ms * MS)) for node in self.nodes)
         )
         return [node for node, reply in zip(self.nodes, replies, strict=True) if reply.ring]
 
@@ -85,7 +85,7 @@ class Store:
         """Return the primary replica of `key` according to the cached ring, retrying until a ring is fetched."""
         while self._placement is None:
             node = self._rng.choice(self._client.nodes)
-            reply = await self._client.ask(node, RingAsk(), RING_TIMEOUT_US)
+            reply = await self._client.request(node, RingRequest(), RING_TIMEOUT_US)
             if reply.ring:
                 self._placement = Placement(reply.ring, self._factors)
         return self._placement.of(key).natural[0]

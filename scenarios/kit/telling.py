@@ -34,12 +34,12 @@ class Entry(msgspec.Struct, frozen=True):
     line: dict[str, Any]
     row: int = 0
 
-    async def tell(self, ledger: Ledger) -> None:
+    async def append_to(self, ledger: Ledger) -> None:
         """Append this entry to `ledger`, and wait until it is durable."""
         await ledger.append(self.kind, **self.line, row=self.row)
 
 
-def enter(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
+def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
     """Insert an entry; call this inside the effect's transaction. `about` is an optional lookup key."""
     values = (kind, about, msgspec.json.encode(line))
     return Entry(
@@ -47,7 +47,7 @@ def enter(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | 
     )
 
 
-async def opened(process: Process, db: sqlite3.Connection) -> Ledger:
+async def open_ledger(process: Process, db: sqlite3.Connection) -> Ledger:
     """Open the process's ledger, and append any committed entries that it lacks. `db` must contain `SCHEMA`."""
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await _write_missing_lines(db, process.ledger_path, ledger)
@@ -59,7 +59,7 @@ async def _write_missing_lines(db: sqlite3.Connection, path: Path, ledger: Ledge
     for row, kind, line in db.execute(
         "SELECT id, kind, line FROM entries WHERE id > ? ORDER BY id", (_last_row_in_ledger(path),)
     ).fetchall():
-        await Entry(kind, msgspec.json.decode(line), row).tell(ledger)
+        await Entry(kind, msgspec.json.decode(line), row).append_to(ledger)
 
 
 def _last_row_in_ledger(path: Path) -> int:

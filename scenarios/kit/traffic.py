@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from scenarios.kit.calls import OK, Answer, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
-PIPELINE = 25
+PIPELINE_SIZE = 25
 _RETRY_S = 0.05
 
 
@@ -30,7 +30,7 @@ class Traffic:
         index = history.invoke("send", {**value, "requests": requests})
         try:
             answer = await self._send_until_reached(gateway, user, requests)
-        except Undecided as error:
+        except OutcomeUnknown as error:
             history.info(index, "send", str(error))
             return
         if answer.status == OK:
@@ -60,6 +60,6 @@ class Traffic:
                 await asyncio.sleep(_RETRY_S)
 
 
-def pipelines(requests: list[str], size: int = PIPELINE) -> list[list[str]]:
+def split_into_pipelines(requests: list[str], size: int = PIPELINE_SIZE) -> list[list[str]]:
     """Split requests, in order, into pipelines of at most `size`."""
     return [requests[at : at + size] for at in range(0, len(requests), size)]

@@ -80,7 +80,7 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
     by_itself: bool
 
     @property
-    def told(self) -> str:
+    def description(self) -> str:
         return f"{self.process} exited unexpectedly {self.at_ms / 1_000:.1f} s into the run: {self.how}"
 
 
@@ -124,11 +124,11 @@ class Outcome(msgspec.Struct, frozen=True):
         """Return `coverage` with the labels that people read instead of the stored keys."""
         return by_label(self.slug, self.coverage)
 
-    def troubles(self) -> tuple[str, ...]:
+    def problems(self) -> tuple[str, ...]:
         """Return messages for the run's error, a failure to store the verdict, and unexpected exits."""
-        return (*filter(None, [self.why, self.unwritten]), *(exit.told for exit in self.unexpected_exits))
+        return (*filter(None, [self.why, self.unwritten]), *(exit.description for exit in self.unexpected_exits))
 
-    def deeds(self) -> tuple[str, ...]:
+    def manual_actions(self) -> tuple[str, ...]:
         """Return the manual actions for display, with repeats collapsed into a count."""
         actions = (
             fault_name(do) + space + target for do, space, target in (action.partition(" ") for action in self.by_hand)
@@ -136,7 +136,7 @@ class Outcome(msgspec.Struct, frozen=True):
         return tuple(f"{action} ×{times}" if times > 1 else action for action, times in Counter(actions).items())
 
 
-def not_begun(slug: str, variant: str, toggles: dict[str, str], seed: int, scale: float, why: str) -> Outcome:
+def outcome_without_run(slug: str, variant: str, toggles: dict[str, str], seed: int, scale: float, why: str) -> Outcome:
     """Return the ERROR outcome of a run whose servers were unusable. It has no directory and no records."""
     return Outcome(
         slug, variant, toggles, seed, scale, "ERROR", Violations(0, {}, ()), {}, {}, 0.0, run_dir="", why=why

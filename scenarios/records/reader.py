@@ -36,7 +36,7 @@ from scenarios.records.version import check_version
 _DONE = (("landed", False), ("hit", True))
 HAND = "hand"  # the trigger (`on`) of a manually injected fault
 KILLED = -9  # the exit status after SIGKILL
-AT_WORK = 409  # the response status for "still in progress"; the client retries
+IN_PROGRESS = 409  # the response status for "still in progress"; the client retries
 T = TypeVar("T")
 
 
@@ -294,7 +294,7 @@ def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> 
         intent = intents.setdefault(line["index"], line["value"].get("intent", ""))
         if line["type"] == "ok":
             told[intent] = line
-        elif line["type"] == "fail" and line["value"].get("status") not in (None, AT_WORK):
+        elif line["type"] == "fail" and line["value"].get("status") not in (None, IN_PROGRESS):
             refused[intent] = line
         elif line["type"] == "info":
             silences.setdefault(intent, []).append(line)

@@ -15,7 +15,7 @@ import msgspec
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
-from scenarios.lines import write_whole
+from scenarios.lines import write_atomically
 
 VERSION: Final = 1
 FILE: Final = "version.json"
@@ -27,7 +27,7 @@ class _VersionFile(msgspec.Struct, frozen=True):
 
 def write_version(run_dir: Path) -> None:
     """Write the current version. Raise `EnvironmentFailed` on error."""
-    write_whole(run_dir / FILE, msgspec.json.encode(_VersionFile(VERSION)) + b"\n")
+    write_atomically(run_dir / FILE, msgspec.json.encode(_VersionFile(VERSION)) + b"\n")
 
 
 def check_version(run_dir: Path) -> None:

@@ -12,19 +12,19 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 
 from cluster.backends.etcd.policy import lease_ms
-from cluster.backends.group import STAND_INS
-from cluster.backends.probe import ProbeRequest, ask
+from cluster.backends.group import INSTALLED_PROGRAMS
+from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.card.backends import Backend, needed_backends, options, server_names
-from scenarios.card.faults import ON_LINKS, Fault
-from scenarios.card.links import pairs_of, read_sides
-from scenarios.card.model import PEERS, Card, holds
-from scenarios.run.servers import check_packages, program_of
+from scenarios.card.faults import LINK_VERBS, Fault
+from scenarios.card.links import crossing_pairs, read_sides
+from scenarios.card.model import PEERS, IncidentSpec, condition_holds
+from scenarios.run.servers import check_packages, substitute_program
 
 Urls = Mapping[str, tuple[str, ...]]
 
 
-def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
+def probe_external_servers(card: IncidentSpec, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
     """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
     etcd grants leases in whole seconds and has a minimum TTL. With a shorter lease in the incident, a lock would
@@ -46,9 +46,9 @@ def probe_external_servers(card: Card, urls: Urls, runs: Iterable[Mapping[str, s
     probes = {
         name: ProbeRequest(backend.kind, urls[name], _servers_needed(backend))
         for name, backend in used.items()
-        if not program_of(backend, urls[name])
+        if not substitute_program(backend, urls[name])
     }
-    found = ask(probes) if probes else {}
+    found = probe_backends(probes) if probes else {}
     for name, finding in found.items():
         if finding.refused:
             raise EnvironmentFailed(f"--backend {name}: {finding.refused}")
@@ -77,20 +77,20 @@ def _scale_for_leases(backend: Backend, toggles: Mapping[str, str], scale: float
     return scale * max(1_000 * math.ceil(asked_ms / 1_000), least_ms) / asked_ms if asked_ms else scale
 
 
-def check_they_can_stand(card: Card, toggles: Mapping[str, str], urls: Urls) -> None:
+def check_servers_can_freeze(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring."""
     for name, backend in needed_backends(card.backend, toggles).items():
-        if name in urls and program_of(backend, urls[name]) in ("", "etcd"):
+        if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
                 f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; "
                 "omit the option"
             )
 
 
-def check_external_servers(card: Card, toggles: Mapping[str, str], urls: Urls) -> None:
+def check_external_servers(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
     for name, given in urls.items():
-        program = program_of(card.backend[name], given)
+        program = substitute_program(card.backend[name], given)
         if feature := next(_unsupported_features(card, toggles, name, program), ""):
             required = (
                 "the built-in Raft cluster"
@@ -100,12 +100,12 @@ def check_external_servers(card: Card, toggles: Mapping[str, str], urls: Urls) -
             raise UsageError(f"--backend {name}: {feature} requires {required}")
 
 
-def _unsupported_features(card: Card, toggles: Mapping[str, str], name: str, program: str) -> Iterator[str]:
+def _unsupported_features(card: IncidentSpec, toggles: Mapping[str, str], name: str, program: str) -> Iterator[str]:
     backend = card.backend[name]
     if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
         yield f"{card.slug} configures {', '.join(settings)}, which"
     for setting in backend.own_only:
-        if holds(setting, toggles):
+        if condition_holds(setting, toggles):
             yield setting
     for i, fault in enumerate(card.fault):
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
@@ -114,17 +114,17 @@ def _unsupported_features(card: Card, toggles: Mapping[str, str], name: str, pro
             yield f"fault[{i}] of {card.slug} ({fault.do})"
 
 
-def _substitute_hint(card: Card, toggles: Mapping[str, str], name: str) -> str:
+def _substitute_hint(card: IncidentSpec, toggles: Mapping[str, str], name: str) -> str:
     """Suggest the substitute programs that would support this run."""
     programs = [
         program
-        for program in STAND_INS.get(card.backend[name].kind, ())
+        for program in INSTALLED_PROGRAMS.get(card.backend[name].kind, ())
         if not why_unusable(card, toggles, {name: (program,)})
     ]
     return "".join(f" (try --backend {name}={program})" for program in programs)
 
 
-def why_unusable(card: Card, toggles: Mapping[str, str], urls: Urls) -> str:
+def why_unusable(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> str:
     """Return why the given servers cannot support a run with these settings, or "" if they can."""
     try:
         check_external_servers(card, toggles, urls)
@@ -139,8 +139,8 @@ def _acts_within(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
     def members(word: str) -> tuple[str, ...]:
         return servers if word.partition(".")[0] == name else (word,)
 
-    if fault.do not in ON_LINKS:
+    if fault.do not in LINK_VERBS:
         return not {*members(fault.target)}.isdisjoint(servers)
     sides = read_sides(fault.target)
     assert sides is not None, "a card that was checked"
-    return any(a in servers and b in servers for a, b in pairs_of(sides, members))
+    return any(a in servers and b in servers for a, b in crossing_pairs(sides, members))

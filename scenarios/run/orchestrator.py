@@ -21,16 +21,16 @@ from typing import Any
 import msgspec
 
 from cluster.commands import parse
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.processes.children import ZYGOTE_GONE
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from scenarios import process_messages as control
-from scenarios.card.model import Card, with_hot_toggle
+from scenarios.card.model import IncidentSpec, with_live_setting
 from scenarios.card.processes import Proc, arguments
-from scenarios.faults.by_hand import ByHand
-from scenarios.faults.links import Edge
-from scenarios.faults.links_by_hand import LinksByHand
+from scenarios.faults.by_hand import ManualFaults
+from scenarios.faults.links import LinkInjector
+from scenarios.faults.links_by_hand import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.lines import LineFile, now_ns
 from scenarios.records import Params
@@ -39,14 +39,14 @@ from scenarios.run.processes import Processes
 from scenarios.run.proxies import APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
-from scenarios.run.standstill import Standstill, StandstillOptions
+from scenarios.run.standstill import FreezeOptions, RunFreezer
 from scenarios.watch.messages import GO
 
 READY_DEADLINE_S = 30.0
 _KIT_ENTRY = "scenarios.kit.process:run"
 
 
-class RunPlaces(msgspec.Struct, frozen=True):
+class RunEnvironment(msgspec.Struct, frozen=True):
     """The environment of a run.
 
     Attributes:
@@ -76,15 +76,15 @@ class Orchestrator:
 
     def __init__(
         self,
-        card: Card,
+        card: IncidentSpec,
         params: Params,
         workload: Any,
-        place: RunPlaces,
+        place: RunEnvironment,
         supervisor: LineFile,
         faults: LineFile,
         phases: LineFile,
         failpoints: tuple[str, ...] = (),
-        asked: StandstillOptions | None = None,
+        asked: FreezeOptions | None = None,
         *,
         waits: bool = False,
     ) -> None:
@@ -108,30 +108,34 @@ class Orchestrator:
         self._processes = Processes(
             place.work, place.records / "log", supervisor, self._handle_message, self._report, self._fail
         )
-        edges: tuple[Edge, ...] = (*place.proxies.edges(self._processes.order), *place.servers.edges)
+        edges: tuple[LinkInjector, ...] = (*place.proxies.edges(self._processes.send), *place.servers.edges)
         actuators = Actuators(
             self._processes.signal,
             self._restart,
             edges,
             self._resolve_target,
-            lambda name, ms: self._processes.order(name, control.Skew(ms)),
-            self._processes.order,
+            lambda name, ms: self._processes.send(name, control.Skew(ms)),
+            self._processes.send,
         )
         self._timeline = Timeline(card.fault, params.toggles, params.scale, faults, actuators)
         self._restarts = ServerRestarts(place.servers.restarts_ms(params.scale), self._restart, self._timeline.later)
-        links = LinksByHand(
-            self._timeline.links, self._timeline.adopt, self._resolve_target, place.proxies.streams, place.proxies.calls
+        links = ManualLinkFaults(
+            self._timeline.links,
+            self._timeline.create_manual_step,
+            self._resolve_target,
+            place.proxies.streams,
+            place.proxies.calls,
         )
-        self._by_hand = ByHand(
-            self._timeline, links, {proc.name for proc in card.proc}, self._processes.order, self._change_toggle
+        self._by_hand = ManualFaults(
+            self._timeline, links, {proc.name for proc in card.proc}, self._processes.send, self._change_toggle
         )
         self._phases = phases
-        self.standstill = Standstill(
+        self.freezer = RunFreezer(
             asked, self._timeline, self._processes, place.servers, self._execute_manual, self._record_phase
         )
         self._failpoints = failpoints
 
-    async def play(self, zygote_pid: int, channel: socket.socket) -> str:
+    async def run(self, zygote_pid: int, channel: socket.socket) -> str:
         """Run the incident. Return why the run itself failed, or "" if its records can be checked."""
         self._task = asyncio.current_task()
         for signum in (signal.SIGTERM, signal.SIGHUP):
@@ -192,7 +196,7 @@ class Orchestrator:
         self._fail(context["message"] if error is None else traceback.format_exception_only(error)[-1].strip())
 
     async def _run_phases(self, tasks: asyncio.TaskGroup) -> None:
-        self.standstill.begin(tasks)
+        self.freezer.begin(tasks)
         self._record_phase("servers")
         for name in self._place.proxies.names:  # first, because one server may be a client of another
             self._start_process(name, APP, self._place.proxies.args(name))
@@ -209,19 +213,19 @@ class Orchestrator:
         await self._wait_until_empty(lambda: wanted - self._armed, "is not armed")
         await self._wait_for_go()
         self._timeline.set_up()
-        await self._wait_while(lambda: self.standstill.asks)
-        await self._wait_until_empty(lambda: self._timeline.not_in_force, "is not active")
+        await self._wait_while(lambda: self.freezer.has_question)
+        await self._wait_until_empty(lambda: self._timeline.pending_at_start, "is not active")
         self._workload_started = True
         self._record_phase("running")
-        self._timeline.go()
+        self._timeline.start()
         for name in sorted(self._started):
-            self._processes.order(name, control.Go())
+            self._processes.send(name, control.Go())
         await self._until_done()
 
     def _arm(self, name: str) -> list[control.Arm]:
         arms = self._timeline.arms(name)
         for arm in arms:
-            self._processes.order(name, arm)
+            self._processes.send(name, arm)
         return arms
 
     async def _open_servers(self, tasks: asyncio.TaskGroup) -> None:
@@ -236,7 +240,7 @@ class Orchestrator:
         await self._wait_until_empty(lambda: {*servers.names} - self._ready, "is not responding")
 
     async def _wait_for_server(self, name: str) -> None:
-        await self._place.servers.answers(name)
+        await self._place.servers.wait_until_serving(name)
         self._ready.add(name)
         self._state_changed.set()
 
@@ -262,14 +266,14 @@ class Orchestrator:
             backends=place.proxies.urls(name, place.servers.urls),
             key_prefix=f"faultline:{place.records.name}:",
             routes=place.proxies.routes(name),
-            clock=self.standstill.clock,
+            clock=self.freezer.clock,
         )
         self._started.add(name)
         self._processes.start(name, _KIT_ENTRY, msgspec.msgpack.encode(start))
 
     def _restart(self, name: str) -> bool:
         """Start a process again with its data on disk. Return False if it is still running."""
-        if self._processes.runs(name):
+        if self._processes.is_running(name):
             return False
         if name in self._place.servers.names:
             self._launch(name)
@@ -285,7 +289,7 @@ class Orchestrator:
 
     # ---- operator commands ------------------------------------------------------------------------------------------
 
-    def obey(self, text: str) -> str:
+    def execute(self, text: str) -> str:
         """Execute a command line and return the response text. Raise `UsageError` if it is rejected."""
         if self._ending:
             raise UsageError("the run has finished")
@@ -293,33 +297,35 @@ class Orchestrator:
             self._waits = False
             self._state_changed.set()
             return "workload started"
-        if self.standstill.is_for_it(text):
+        if self.freezer.handles(text):
             self._state_changed.set()
-            return self.standstill.answer(text)
+            return self.freezer.answer(text)
         return self._execute_manual(text)
 
     def _execute_manual(self, text: str) -> str:
         hot = {toggle.name: toggle.values for toggle in self._card.toggle if toggle.hot}
         editors = tuple(proc.name for proc in self._card.proc if proc.editor)
-        return self._by_hand.obey(
-            parse(text, of_run(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors))
+        return self._by_hand.execute(
+            parse(
+                text, incident_dialect(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors)
+            )
         )
 
     def _resolve_target(self, word: str) -> tuple[str, ...]:
         return self._place.proxies.groups.get(word) or self._place.servers.resolve(word)
 
     def _change_toggle(self, toggle: str, value: str) -> None:
-        toggles = with_hot_toggle(self._card, self._toggles, toggle, value)
-        self._place.servers.turn(toggles)
+        toggles = with_live_setting(self._card, self._toggles, toggle, value)
+        self._place.servers.apply_settings(toggles)
         self._toggles = toggles
         for name in sorted(self._started):
-            self._processes.order(name, control.Set(toggle, value))
+            self._processes.send(name, control.Set(toggle, value))
 
     def _send_changed_settings(self, name: str) -> None:
         """Send a new process the settings that differ from the initial ones: it may have missed a change."""
         for toggle, value in self._toggles.items():
             if value != self._params.toggles[toggle]:
-                self._processes.order(name, control.Set(toggle, value))
+                self._processes.send(name, control.Set(toggle, value))
 
     # ---- waiting ------------------------------------------------------------------------------------------------
 
@@ -357,7 +363,7 @@ class Orchestrator:
         """
         ends_ns = now_ns() + round(self._card.scenario.duration_s * self._params.scale * 1e9)
         while (
-            (self._unfinished_clients() & self._started or self._timeline.coming)
+            (self._unfinished_clients() & self._started or self._timeline.pending)
             and not self._failed
             and (left_ns := ends_ns - now_ns()) > 0
         ):
@@ -372,29 +378,29 @@ class Orchestrator:
 
     # ---- messages and process reports -------------------------------------------------------------------------------
 
-    def _handle_message(self, word: control.Word) -> None:
+    def _handle_message(self, word: control.ProcessMessage) -> None:
         match word:
             case control.Hello(name=name):
                 self._send_changed_settings(name)
-                self._timeline.clocks.welcome(name)
-                self._timeline.links.welcome(name)
+                self._timeline.clocks.resync(name)
+                self._timeline.links.resync(name)
             case control.Skewed(name=name, skew_ms=skew_ms):
                 self._timeline.clocks.skewed(name, skew_ms)
             case control.Ready(name=name):
                 self._ready.add(name)
                 if self._workload_started:  # started late, or for the second time
                     self._arm(name)
-                    self._processes.order(name, control.Go())
+                    self._processes.send(name, control.Go())
             case control.Armed(name=name, failpoint=failpoint):
                 self._armed.add(f"{failpoint}@{name}")
             case control.Traced(name=name, event=event):
                 self._handle_trace_event(event, name)
             case control.Acting(name=name, step=step, value=value):
-                self._timeline.acting(name, step, value)
+                self._timeline.on_failpoint(name, step, value)
             case control.Routed(name=name, version=version):
                 self._timeline.applied(name, version)
             case control.Caught(step=step, value=value):
-                self._timeline.caught(step, value)
+                self._timeline.on_response_fault(step, value)
             case control.Done(name=name):
                 self._done.add(name)
             case control.Unwritten(why=why):
@@ -402,7 +408,7 @@ class Orchestrator:
         self._state_changed.set()
 
     def _handle_trace_event(self, event: str, name: str) -> None:
-        self._timeline.heard(event, name)
+        self._timeline.on_trace_event(event, name)
         for proc in self._card.proc:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)
@@ -414,11 +420,11 @@ class Orchestrator:
 
     def _handle_report(self, report: Report) -> None:
         faults = self._timeline.processes
-        self._place.servers.heard(report)
+        self._place.servers.handle_report(report)
         match report:
             case Stopped(name=name, at_us=at_us):
                 if not (faults.stopped(name, at_us) or self._ending):
-                    self._by_hand.found_stopped(name, at_us)
+                    self._by_hand.record_external_stop(name, at_us)
             case Continued(name=name, at_us=at_us):
                 faults.continued(name, at_us)
             case Started(name=name, at_us=at_us):
@@ -427,11 +433,13 @@ class Orchestrator:
             case Exited(name=name, status=status, at_us=at_us) if not self._ending:
                 self._ready.discard(name)
                 if faults.exited(name, status, at_us):
-                    self._restarts.ended(name)
-                elif not (self._place.servers.has_left(name, status) and self._restarts.left(name)):
+                    self._restarts.reset_backoff(name)
+                elif not (
+                    self._place.servers.exited_voluntarily(name, status) and self._restarts.schedule_restart(name)
+                ):
                     self._unexpected_exits.append(self._processes.unexpected_exit(report))
-                    self._fail(f"{name} {self._processes.end_of(name, status)}")
-            case Exited(name=name) if not (faults.ends(name) or 0 < self._ended_ns < report.at_us * 1_000):
+                    self._fail(f"{name} {self._processes.describe_exit(name, status)}")
+            case Exited(name=name) if not (faults.exit_pending(name) or 0 < self._ended_ns < report.at_us * 1_000):
                 # The exit happened during the run but was reported after it. List it without changing the verdict.
                 self._unexpected_exits.append(self._processes.unexpected_exit(report))
             case Refused(name=name, why=why):

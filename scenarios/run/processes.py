@@ -20,12 +20,12 @@ import msgspec
 
 from cluster.clock.lab_clock import LabClock
 from cluster.net.connection import FramedConnection
-from cluster.processes.children import ZYGOTE_GONE, Children
+from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.exits import signal_name
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.workload.run_clock import now_us
 from scenarios.lines import LineFile, now_ns
-from scenarios.process_messages import ORDERS, WORDS, Finish, Hello, Order, Word
+from scenarios.process_messages import PROCESS_CODEC, RUNNER_CODEC, Finish, Hello, ProcessMessage, RunnerMessage
 from scenarios.records.outcome import UnexpectedExit
 
 _GRACE_S = 1.0
@@ -50,7 +50,7 @@ class Processes:
         work: Path,
         logs: Path,
         log: LineFile,
-        on_message: Callable[[Word], None],
+        on_message: Callable[[ProcessMessage], None],
         on_report: Callable[[Report], None],
         on_lost: Callable[[str], None],
     ) -> None:
@@ -62,7 +62,7 @@ class Processes:
         self._on_lost = on_lost
         self._connections: dict[str, _Connection] = {}
         self._server: asyncio.Server | None = None
-        self._children: Children | None = None
+        self._children: ProcessOwner | None = None
         self._closing = False
         self._began_us = now_ns() // 1_000
         self._clock: LabClock | None = None
@@ -79,7 +79,7 @@ class Processes:
         return str(self._work / "control.sock")
 
     async def open(self, zygote_pid: int, channel: socket.socket) -> None:
-        children = Children(zygote_pid, channel, self._work / "log" / "zygote.log")
+        children = ProcessOwner(zygote_pid, channel, self._work / "log" / "zygote.log")
         await children.connect(self._report, lambda: self._on_lost(ZYGOTE_GONE))
         self._children = children
         self._server = await asyncio.get_running_loop().create_unix_server(lambda: _Connection(self), self.control_path)
@@ -87,30 +87,30 @@ class Processes:
     def start(self, name: str, entry: str, payload: bytes) -> None:
         assert self._children is not None
         assert not self._closing
-        self._children.spawn(name, entry, payload, self.log_of(name))
+        self._children.spawn(name, entry, payload, self.log_path(name))
 
-    def runs(self, name: str) -> bool:
+    def is_running(self, name: str) -> bool:
         """Return whether the process was started and has not been reaped."""
         return self._children is not None and name in self._children.names
 
-    def log_of(self, name: str) -> Path:
+    def log_path(self, name: str) -> Path:
         """Return the file that holds the process's standard output and error."""
         return self._logs / f"{name}.log"
 
     def unexpected_exit(self, exited: Exited) -> UnexpectedExit:
         """Build the record of an exit that no fault caused."""
         assert self._children is not None
-        end = self._children.describe_exit(exited.status, self.log_of(exited.name))
+        end = self._children.describe_exit(exited.status, self.log_path(exited.name))
         at_ms = (exited.at_us - self._began_us) / 1_000
         return UnexpectedExit(
             exited.name, exited.pid, at_ms, end.how, end.signal or None, end.code, end.last_words, end.by_itself
         )
 
-    def end_of(self, name: str, status: int) -> str:
+    def describe_exit(self, name: str, status: int) -> str:
         """Describe an unexpected exit as the rest of a sentence that begins with the process name."""
         if status < 0:
             return f"was killed by {signal_name(-status)}, which was not an injected fault"
-        log = self.log_of(name)
+        log = self.log_path(name)
         try:
             lines = log.read_bytes()[-_LAST_LINE_BYTES:].decode("utf-8", "replace").split("\n")
             fallback = "its log is empty" if shutil.disk_usage(log).free else f"no space left in {self._logs.parent}"
@@ -118,10 +118,10 @@ class Processes:
             return f"exited with status {status}; cannot read its log: {error.strerror}"
         return f"exited with status {status}: {next((line for line in reversed(lines) if line.strip()), fallback)}"
 
-    def order(self, name: str, order: Order) -> None:
+    def send(self, name: str, order: RunnerMessage) -> None:
         """Send a control message to a process. Do nothing if it is not connected."""
         if name in self._connections:
-            self._connections[name].send(ORDERS, order)
+            self._connections[name].send(RUNNER_CODEC, order)
 
     def signal(self, name: str, signum: signal.Signals) -> None:
         """Send a signal, except SIGSTOP to a frozen process: `resume` keeps such a process paused instead."""
@@ -176,7 +176,7 @@ class Processes:
         for name in children.names:
             children.signal(name, signal.SIGCONT)  # a stopped process cannot read `Finish`
             if name in self._connections:
-                self.order(name, Finish())
+                self.send(name, Finish())
             else:
                 children.signal(name, signal.SIGTERM)
         result = await children.shut_down(grace_s=_GRACE_S, zygote_s=_ZYGOTE_S)
@@ -188,7 +188,7 @@ class Processes:
     def register(self, name: str, connection: _Connection) -> None:
         self._connections[name] = connection
 
-    def handle_message(self, name: str, message: Word) -> None:
+    def handle_message(self, name: str, message: ProcessMessage) -> None:
         self._may_stop_itself.discard(name)  # a process that sends again is past its failpoint
         self._on_message(message)
 
@@ -218,7 +218,7 @@ class Processes:
             return
         assert self._clock is not None
         if not isinstance(report, Refused):
-            report = msgspec.structs.replace(report, at_us=self._clock.then(report.at_us))
+            report = msgspec.structs.replace(report, at_us=self._clock.past_lab_time(report.at_us))
         self._record_report(report)
 
     def _record_report(self, report: Report) -> None:
@@ -240,15 +240,15 @@ class Processes:
         self._log.write({"mono_ns": at_us * 1_000, "event": event, "process": name, **fields})
 
 
-class _Connection(FramedConnection[Word]):
+class _Connection(FramedConnection[ProcessMessage]):
     """One process's connection."""
 
     def __init__(self, processes: Processes) -> None:
-        super().__init__(WORDS)
+        super().__init__(PROCESS_CODEC)
         self._processes = processes
         self._name = ""
 
-    def received(self, message: Word) -> None:
+    def received(self, message: ProcessMessage) -> None:
         if isinstance(message, Hello):
             self._name = message.name
             self._processes.register(message.name, self)

@@ -19,9 +19,9 @@ from cluster.backends.address import ETCD, MQTT, REDIS
 from cluster.backends.group import pid_file
 from cluster.core.errors import UsageError
 from cluster.processes import ports
-from scenarios.card.links import Link, LinkProxy, Pair, Rule, backend_of, proxied, proxies_between_members
-from scenarios.card.parts import length_ms
-from scenarios.process_messages import Order, Route
+from scenarios.card.links import Link, LinkProxy, LinkRule, Pair, backend_of, plan_proxies, proxies_between_members
+from scenarios.card.parts import duration_ms
+from scenarios.process_messages import Route, RunnerMessage
 from scenarios.records import Params
 
 APP = "kit.proxy"
@@ -87,19 +87,19 @@ class Proxies:
                 found[proxy.one.backend][proxy.one.rank] = proxy.url
         return {name: tuple(given) for name, given in found.items()}
 
-    def edges(self, order: Callable[[str, Order], None]) -> tuple[ProxyEdge, ...]:
+    def edges(self, order: Callable[[str, RunnerMessage], None]) -> tuple[ProxyEdge, ...]:
         return tuple(ProxyEdge(proxy.one, order) for proxy in self._proxies.values())
 
 
 class ProxyEdge:
     """An `Edge` that sends link fault rules to a proxy process, which confirms them with `Routed`."""
 
-    def __init__(self, one: LinkProxy, order: Callable[[str, Order], None]) -> None:
+    def __init__(self, one: LinkProxy, order: Callable[[str, RunnerMessage], None]) -> None:
         self.name = one.name
         self.pairs = one.pairs
         self._order = order
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self._order(self.name, Route(version, tuple(rule for _, rule in sorted(rules.items()))))
 
 
@@ -128,7 +128,10 @@ def prepare(
                 f"{backend}: this incident has a link to {link.dst}, "
                 f"but the backend has only {len(urls[backend])} server(s)"
             )
-    ends = (*proxied(wanted, servers), *(one for name in peers for one in proxies_between_members(name, servers[name])))
+    ends = (
+        *plan_proxies(wanted, servers),
+        *(one for name in peers for one in proxies_between_members(name, servers[name])),
+    )
     foreign = [one for one in ends if one.backend]
     allocated = ports.allocate(len(foreign)) if foreign else None
     if allocated is not None:
@@ -144,7 +147,7 @@ def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) ->
 
 def _build_proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
     delay_ms, jitter_ms = (
-        length_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms)
+        duration_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms)
     )
     args: dict[str, Any] = {"src": one.src, "dst": one.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
     if not one.backend:

@@ -24,7 +24,7 @@ class ServerRestarts:
         self._ends: Counter[str] = Counter()
         self._due: dict[str, object] = {}
 
-    def left(self, name: str) -> bool:
+    def schedule_restart(self, name: str) -> bool:
         """Schedule a restart after a voluntary exit. Return False if the server has no restart policy."""
         waits = self._waits_ms.get(name)
         if not waits:
@@ -40,7 +40,7 @@ class ServerRestarts:
         if self._due.pop(name, None) is not None:
             self._ends.pop(name, None)
 
-    def ended(self, name: str) -> None:
+    def reset_backoff(self, name: str) -> None:
         """Reset the backoff, because a fault or an operator ended the server."""
         self._ends.pop(name, None)
 

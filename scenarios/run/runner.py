@@ -24,30 +24,30 @@ import msgspec
 from cluster.clock import lab_clock
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes import rundir
-from cluster.processes.cleaner import removed_at_death
+from cluster.processes.cleaner import remove_on_exit
 from cluster.processes.limits import check_limits
 from cluster.processes.zygote import fork_zygote
 from scenarios.card.backends import server_names
 from scenarios.card.faults import failpoints_of
-from scenarios.card.model import Card, card_for_toggles, choose, without_faults
+from scenarios.card.model import IncidentSpec, resolve_settings, spec_for_settings, without_faults
 from scenarios.catalog import Incident
-from scenarios.lines import LineFile, write_whole
+from scenarios.lines import LineFile, write_atomically
 from scenarios.records import Params, RecordsBroken
 from scenarios.records.outcome import Outcome, UnexpectedExit
 from scenarios.records.retention import in_use, prune
 from scenarios.records.version import write_version
 from scenarios.run import proxies
-from scenarios.run.external_servers import check_external_servers, check_they_can_stand
-from scenarios.run.orchestrator import Orchestrator, RunPlaces
+from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
+from scenarios.run.orchestrator import Orchestrator, RunEnvironment
 from scenarios.run.servers import check_urls, preloads, prepare
-from scenarios.run.standstill import StandstillOptions
+from scenarios.run.standstill import FreezeOptions
 from scenarios.run.traces import Traces
-from scenarios.verdict.judging import judge, seal
-from scenarios.watch.messages import Judged
-from scenarios.watch.opening import opened
+from scenarios.verdict.judging import judge, write_verdict
+from scenarios.watch.messages import RunFinished
+from scenarios.watch.opening import describe_run
 from scenarios.watch.request import Accepted
 from scenarios.watch.request import RunOptions as RunOptions
-from scenarios.watch.server import Seats
+from scenarios.watch.server import RunAttachServer
 
 SEED_MAX = 2**32 - 1
 _CHANGED_SUFFIX = "-changed"
@@ -56,7 +56,7 @@ _FILES = 64
 _PROCESSES = 16
 
 
-class Front(msgspec.Struct, frozen=True):
+class UiProcess(msgspec.Struct, frozen=True):
     """The UI process that started this run.
 
     Attributes:
@@ -71,34 +71,34 @@ class Front(msgspec.Struct, frozen=True):
 Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]  # (why the run failed, unexpected exits)
 
 
-def drawn_seed(seed: int | None) -> int:
+def choose_seed(seed: int | None) -> int:
     return 1 + secrets.randbelow(0xFFFF) if seed is None else seed
 
 
-def run(incident: Incident, options: RunOptions, runs: Path, front: Front | None = None) -> Outcome:
+def run(incident: Incident, options: RunOptions, runs: Path, front: UiProcess | None = None) -> Outcome:
     """Run an incident, check its records and write the verdict. Raise `UsageError` or `EnvironmentFailed`.
 
     This forks, so call it while the process has one thread and no event loop.
     """
     card = incident.card
-    rundir.told(runs)
+    rundir.require_utf8(runs)
     check_limits(card.slug, files=_FILES, processes=_PROCESSES)
-    toggles = choose(card, options.variant, options.settings)
+    toggles = resolve_settings(card, options.variant, options.settings)
     urls = check_urls(card.backend, options.backends, card.slug)
     check_external_servers(card, toggles, urls)
     if options.by_hand and options.answers is None:
-        check_they_can_stand(card, toggles, urls)
-    params = Params(card.slug, options.variant, toggles, drawn_seed(options.seed), options.scale)
+        check_servers_can_freeze(card, toggles, urls)
+    params = Params(card.slug, options.variant, toggles, choose_seed(options.seed), options.scale)
     workload = [] if "workload" in options.without else incident.play.workload(random.Random(params.seed))
-    unchanged = not options.without and not options.by_hand and toggles == card.toggles(options.variant)
+    unchanged = not options.without and not options.by_hand and toggles == card.variant_settings(options.variant)
     label = options.variant if unchanged else options.variant + _CHANGED_SUFFIX
     records = _create_records_dir(runs, f"{card.slug}-{label}")
     with in_use(records):
         prune(runs)
         write_version(records)
-        write_whole(records / "params.json", msgspec.json.encode(params) + b"\n")
-        write_whole(records / "truth.json", msgspec.json.encode({"workload": workload}) + b"\n")
-        card = card_for_toggles(card, toggles)
+        write_atomically(records / "params.json", msgspec.json.encode(params) + b"\n")
+        write_atomically(records / "truth.json", msgspec.json.encode({"workload": workload}) + b"\n")
+        card = spec_for_settings(card, toggles)
         if "faults" in options.without:
             card = without_faults(card)
         began_s = time.monotonic()
@@ -123,7 +123,7 @@ def _judge_and_seal(
         records = records.rename(records.with_name(records.name + _CHANGED_SUFFIX))
         outcome = msgspec.structs.replace(outcome, run_dir=str(records))
     try:
-        seal(records, outcome)
+        write_verdict(records, outcome)
     except EnvironmentFailed as failed:  # the records are complete, so the verdict is still valid
         return msgspec.structs.replace(outcome, unwritten=str(failed))
     return outcome
@@ -145,31 +145,31 @@ def _create_records_dir(runs: Path, label: str) -> Path:
 
 
 def _run_processes(
-    card: Card,
+    card: IncidentSpec,
     params: Params,
     workload: Any,
     urls: dict[str, tuple[str, ...]],
     records: Path,
     conclude: Conclude,
-    front: Front | None,
+    front: UiProcess | None,
     armable: tuple[str, ...],
     options: RunOptions,
 ) -> Outcome:
     """Set up the working directory, servers, proxies and zygote, then run the event loop and return the outcome."""
     with ExitStack() as stack:
         base = rundir.base_dir(of="incidents")
-        rundir.sweep(base)
+        rundir.remove_stale(base)
         work = rundir.make(base)
-        stack.enter_context(removed_at_death(work.path))
+        stack.enter_context(remove_on_exit(work.path))
         stack.callback(work.close)
         waits = options.waits and front is not None
         asked = (
-            StandstillOptions(str(work.path / "clock"), options.answers, options.by_hand)
+            FreezeOptions(str(work.path / "clock"), options.answers, options.by_hand)
             if options.by_hand or waits
             else None
         )
         if asked is not None:
-            lab_clock.make(asked.clock)
+            lab_clock.create_clock_page(asked.clock)
         traces = Traces(records / "trace")
         stack.callback(traces.close)
         servers = prepare(
@@ -183,16 +183,16 @@ def _run_processes(
         logs = [LineFile(records / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]
         for log in logs:
             stack.callback(log.close)
-        place = RunPlaces(records, work.path, servers, links)
+        place = RunEnvironment(records, work.path, servers, links)
         orchestrator = Orchestrator(
             card, params, workload, place, logs[0], logs[1], logs[2], armable, asked, waits=waits
         )
-        seats = Seats(
+        seats = RunAttachServer(
             work.path,
             records,
-            opened(card, params, records, workload, armable),
-            orchestrator.obey,
-            orchestrator.standstill.stood_ns,
+            describe_run(card, params, records, workload, armable),
+            orchestrator.execute,
+            orchestrator.freezer.frozen_ns,
         )
         try:
             return asyncio.run(_run_and_serve(orchestrator, zygote_pid, channel, seats, conclude, records, front))
@@ -204,10 +204,10 @@ async def _run_and_serve(
     orchestrator: Orchestrator,
     zygote_pid: int,
     channel: socket.socket,
-    seats: Seats,
+    seats: RunAttachServer,
     conclude: Conclude,
     records: Path,
-    front: Front | None,
+    front: UiProcess | None,
 ) -> Outcome:
     """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
     await seats.open()
@@ -215,12 +215,12 @@ async def _run_and_serve(
         asyncio.get_running_loop().add_reader(front.line, _on_ui_pipe_readable, front.line, orchestrator.interrupt)
         front.tell(Accepted(seats.path, str(records)))
     try:
-        failed = await orchestrator.play(zygote_pid, channel)
+        failed = await orchestrator.run(zygote_pid, channel)
         await seats.send_remaining_records()
     finally:
         seats.close()
     outcome = conclude(failed, orchestrator.unexpected_exits)
-    await seats.end(Judged(outcome))
+    await seats.end(RunFinished(outcome))
     return outcome
 
 

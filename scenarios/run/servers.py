@@ -14,8 +14,8 @@ from contextlib import ExitStack
 from itertools import islice
 from pathlib import Path
 
-from cluster.backends.address import read
-from cluster.backends.group import STAND_INS, Group, GroupSpec, Launch, Trace, kind_of
+from cluster.backends.address import parse_urls
+from cluster.backends.group import INSTALLED_PROGRAMS, Group, GroupSpec, Launch, Trace, load_backend_kind
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
@@ -23,8 +23,8 @@ from cluster.processes import ports
 from cluster.processes.zygote import Report
 from cluster.runtime import extras
 from scenarios.card.backends import Backend, needed_backends, options, server_names
-from scenarios.card.links import Pair, Rule
-from scenarios.card.model import holds
+from scenarios.card.links import LinkRule, Pair
+from scenarios.card.model import condition_holds
 from scenarios.records import Params
 
 Urls = Mapping[str, tuple[str, ...]]
@@ -42,18 +42,18 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
             known = ", ".join(backends) or "none"
             raise UsageError(f"{slug} has no backend {name!r}{did_you_mean(name, backends)}; backends: {known}")
         backend = backends[name]
-        if program := program_of(backend, given):
+        if program := substitute_program(backend, given):
             found[name] = (program,)
             continue
-        form = kind_of(backend.kind).URLS
+        form = load_backend_kind(backend.kind).URLS
         if form is None:
             raise UsageError(f"--backend {name}: a backend of kind {backend.kind!r} is built in and cannot be replaced")
         try:
-            found[name] = tuple(address.url for text in given for address in read(form, text))
+            found[name] = tuple(address.url for text in given for address in parse_urls(form, text))
         except UsageError as error:
             programs = "".join(
                 f", or {program}"
-                for program in STAND_INS.get(backend.kind, ())
+                for program in INSTALLED_PROGRAMS.get(backend.kind, ())
                 if not any("://" in text for text in given)
             )
             raise UsageError(f"--backend {name}: {error}{programs}") from None
@@ -64,15 +64,17 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
     return found
 
 
-def program_of(backend: Backend, given: tuple[str, ...]) -> str:
+def substitute_program(backend: Backend, given: tuple[str, ...]) -> str:
     """Return the substitute program named by an option such as `--backend kv=etcd`, or "" for URLs."""
     text = given[0].strip().lower() if len(given) == 1 else ""
-    return text if text in STAND_INS.get(backend.kind, ()) else ""
+    return text if text in INSTALLED_PROGRAMS.get(backend.kind, ()) else ""
 
 
 def preloads(backends: Mapping[str, Backend]) -> tuple[str, ...]:
     """Return the slow imports for the zygote to preload. A backend whose client is not fork-safe lists none."""
-    return tuple(dict.fromkeys(module for backend in backends.values() for module in kind_of(backend.kind).PRELOADS))
+    return tuple(
+        dict.fromkeys(module for backend in backends.values() for module in load_backend_kind(backend.kind).PRELOADS)
+    )
 
 
 class PeerLinks:
@@ -97,7 +99,7 @@ class PeerLinks:
         self._applied = applied
         self._failed = failed
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self._tasks.create_task(self._apply(version, tuple(rule.fault for _, rule in sorted(rules.items()))))
 
     async def _apply(self, version: int, links: tuple[LinkFault, ...]) -> None:
@@ -127,7 +129,9 @@ class Servers:
         # The backend of each server.
         self._backends = {server: name for name in groups for server in server_names(name, cards[name])}
         self.edges = tuple(
-            PeerLinks(name, group, self._servers_of(name)) for name, group in groups.items() if group.breaks_links
+            PeerLinks(name, group, self._servers_of(name))
+            for name, group in groups.items()
+            if group.injects_link_faults
         )
         self.urls = {**{name: group.urls for name, group in groups.items()}, **given}
         self.peers = {name: group.peers for name, group in groups.items() if group.peers}
@@ -150,24 +154,24 @@ class Servers:
             for group in self._groups.values():
                 tasks.create_task(group.watch())
 
-    async def answers(self, name: str) -> None:
+    async def wait_until_serving(self, name: str) -> None:
         """Wait until a server responds to requests. There is no timeout."""
-        await self._groups[self._backends[name]].answers(name)
+        await self._groups[self._backends[name]].wait_ready(name)
 
-    def turn(self, toggles: Mapping[str, str]) -> None:
+    def apply_settings(self, toggles: Mapping[str, str]) -> None:
         """Apply changed settings to the groups whose options depend on them.
 
         Raise `UsageError` for a setting that needs the built-in Raft cluster while a substitute program is in use.
         """
         for name, group in self._groups.items():
             for setting in self._specs[name].own_only:
-                if holds(setting, toggles) and not group.breaks_links:
+                if condition_holds(setting, toggles) and not group.injects_link_faults:
                     raise UsageError(f"{setting} requires the built-in Raft cluster for backend {name}")
         for name, group in self._groups.items():
             now = options(self._specs[name], toggles)
             if now != self._options[name]:
                 self._options[name] = now
-                group.retune(now)
+                group.update_options(now)
 
     def restarts_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
         """Return each server's restart delays after a voluntary exit."""
@@ -176,13 +180,13 @@ class Servers:
             for server, name in self._backends.items()
         }
 
-    def has_left(self, name: str, status: int) -> bool:
+    def exited_voluntarily(self, name: str, status: int) -> bool:
         """Return whether the exit status means that a server exited voluntarily rather than crashed."""
-        return name in self._backends and status == self._groups[self._backends[name]].leaves_with != 0
+        return name in self._backends and status == self._groups[self._backends[name]].voluntary_exit_status != 0
 
-    def heard(self, report: Report) -> None:
+    def handle_report(self, report: Report) -> None:
         if report.name in self._backends:
-            self._groups[self._backends[report.name]].heard(report)
+            self._groups[self._backends[report.name]].on_process_report(report)
 
     def resolve(self, target: str) -> tuple[str, ...]:
         """Resolve a role (`kv.leader`), a backend (`kv`) or a process name to process names.
@@ -199,17 +203,17 @@ class Servers:
         return self._groups[name].resolve(role)
 
     @property
-    def awake(self) -> frozenset[str]:
+    def never_frozen(self) -> frozenset[str]:
         """The servers that keep running while the run is frozen."""
-        return frozenset(server for server, name in self._backends.items() if self._groups[name].awake)
+        return frozenset(server for server, name in self._backends.items() if self._groups[name].runs_while_frozen)
 
-    async def stand(self) -> None:
+    async def freeze(self) -> None:
         for group in self._groups.values():
-            await group.stand()
+            await group.freeze()
 
-    async def go_on(self) -> None:
+    async def resume(self) -> None:
         for group in self._groups.values():
-            await group.go_on()
+            await group.resume()
 
     def _servers_of(self, backend: str) -> tuple[str, ...]:
         return tuple(server for server, owner in self._backends.items() if owner == backend)
@@ -234,9 +238,9 @@ def prepare(
     """
     wanted = needed_backends(backends, params.toggles)
     check_packages(wanted, given)
-    programs = {name: program_of(backend, given.get(name, ())) for name, backend in wanted.items()}
+    programs = {name: substitute_program(backend, given.get(name, ())) for name, backend in wanted.items()}
     own = {name: backend for name, backend in wanted.items() if name not in given or programs[name]}
-    kinds = {name: kind_of(backend.kind, programs[name]) for name, backend in own.items()}
+    kinds = {name: load_backend_kind(backend.kind, programs[name]) for name, backend in own.items()}
     allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_EACH for name, backend in own.items()))
     stack.callback(allocated.close)
     free = iter(allocated.ports)
@@ -264,14 +268,14 @@ def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
     """Raise `EnvironmentFailed` for the first Python package that a backend needs and that is not installed."""
     for name, backend in wanted.items():
         # The built-in Raft cluster needs no package. Other servers need a client library.
-        kind = kind_of(backend.kind, program_of(backend, given.get(name, ())))
+        kind = load_backend_kind(backend.kind, substitute_program(backend, given.get(name, ())))
         for package in kind.PACKAGES if backend.kind != "etcd" or name in given else ():
             if importlib.util.find_spec(package) is None:
                 others = (
                     program
-                    for program in STAND_INS.get(backend.kind, ())
-                    if package not in kind_of(backend.kind, program).PACKAGES
+                    for program in INSTALLED_PROGRAMS.get(backend.kind, ())
+                    if package not in load_backend_kind(backend.kind, program).PACKAGES
                 )
                 instead = "".join(f"; or install {program} and pass --backend {name}={program}" for program in others)
-                remedy = extras.remedy("incidents")
+                remedy = extras.install_command("incidents")
                 raise EnvironmentFailed(f"this incident needs {package} from the 'incidents' extra: {remedy}{instead}")

@@ -4,8 +4,8 @@ Invariants:
 - The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
   records exclude the frozen time.
 - A freeze is not recorded as a pause. A process that a fault pauses stays stopped when the others resume.
-- The answer `HAPPENED` injects the planned fault through the usual code. Any other command is a manual fault.
-- A question that times out is answered with `NOTHING`, and the run continues without the fault.
+- The answer `AS_PLANNED` injects the planned fault through the usual code. Any other command is a manual fault.
+- A question that times out is answered with `NO_FAULT`, and the run continues without the fault.
 - A run with predefined answers never waits for an operator.
 """
 
@@ -17,20 +17,20 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
-from cluster.workload.run_clock import live_by
+from cluster.workload.run_clock import install_clock
 from scenarios.faults.log import Step
 from scenarios.faults.timeline import Timeline
 from scenarios.run.processes import Processes
 from scenarios.run.servers import Servers
-from scenarios.watch.messages import GO_ON, HAPPENED, NOTHING, STAND
+from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME
 
 ANSWER_WITHIN_S = 600.0
 _NON_ANSWER_VERBS = ("set", "type", "heal", "resume")  # allowed during a question, and leave it open
 
 
-class StandstillOptions(msgspec.Struct, frozen=True):
+class FreezeOptions(msgspec.Struct, frozen=True):
     """Options for a run that can be frozen.
 
     Attributes:
@@ -44,7 +44,7 @@ class StandstillOptions(msgspec.Struct, frozen=True):
     by_hand: bool = True
 
 
-class Standstill:
+class RunFreezer:
     """The freeze state of a run, and the open question of a manual run.
 
     Args:
@@ -55,7 +55,7 @@ class Standstill:
 
     def __init__(
         self,
-        asked: StandstillOptions | None,
+        asked: FreezeOptions | None,
         timeline: Timeline,
         processes: Processes,
         servers: Servers,
@@ -63,7 +63,7 @@ class Standstill:
         tell: Callable[..., None],
     ) -> None:
         self.clock = asked.clock if asked is not None else ""
-        self._time = LabClockSetter(self.clock)
+        self._time = LabClockWriter(self.clock)
         self._by_hand = asked is not None and asked.by_hand
         self._freeze_requested = False  # an operator requested the freeze, as opposed to a question
         self._answers = list(asked.answers) if asked is not None and asked.answers is not None else None
@@ -85,17 +85,17 @@ class Standstill:
         if not self.clock:
             return
         self._tasks = tasks
-        live_by(self._time)
+        install_clock(self._time)
         self._processes.use_clock(self._time)
         if self._by_hand:
             self._timeline.ask = self.ask
 
-    def stood_ns(self) -> int:
+    def frozen_ns(self) -> int:
         """Return how long the current freeze has lasted, or 0."""
         return time.monotonic_ns() - self._since_ns if self._since_ns else 0
 
     @property
-    def asks(self) -> bool:
+    def has_question(self) -> bool:
         """Whether a question is open."""
         return bool(self._steps)
 
@@ -124,9 +124,9 @@ class Standstill:
         ]
         self._record_phase("stands", asks=asks)
 
-    def is_for_it(self, text: str) -> bool:
+    def handles(self, text: str) -> bool:
         """Return whether a client's line is for `answer`: a question is open, or the line is a freeze or a resume."""
-        return self.asks or text in (STAND, GO_ON)
+        return self.has_question or text in (FREEZE, RESUME)
 
     def _set_frozen(self, *, frozen: bool) -> str:
         """Freeze or resume on an operator's request. This decides no fault and is not recorded."""
@@ -146,9 +146,11 @@ class Standstill:
 
     def _freeze(self) -> None:
         self._since_ns = time.monotonic_ns()
-        self._time.run(0, now_us())  # stop the clock before any process
+        self._time.set_speed(0, now_us())  # stop the clock before any process
         states = self._timeline.processes.states.items()
-        self._processes.freeze([name for name, state in states if state == "up" and name not in self._servers.awake])
+        self._processes.freeze(
+            [name for name, state in states if state == "up" and name not in self._servers.never_frozen]
+        )
         self._servers_stopped.clear()
         self._tasks.create_task(self._stop_servers())
         self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_WITHIN_S, self._handle_answer_timeout)
@@ -157,28 +159,28 @@ class Standstill:
         if self._freeze_requested:
             self._set_frozen(frozen=False)
         else:
-            self.answer(NOTHING)
+            self.answer(NO_FAULT)
 
     async def _stop_servers(self) -> None:
-        await self._servers.stand()
+        await self._servers.freeze()
         self._servers_stopped.set()
 
     def _use_predefined_answer(self) -> None:
         assert self._answers is not None
-        self.answer(self._answers.pop(0) if self._answers else NOTHING)
+        self.answer(self._answers.pop(0) if self._answers else NO_FAULT)
 
     def answer(self, text: str) -> str:
         """Apply an operator's answer and return the response. On `UsageError`, the question stays open."""
-        if text in (STAND, GO_ON):
-            return self._set_frozen(frozen=text == STAND)
+        if text in (FREEZE, RESUME):
+            return self._set_frozen(frozen=text == FREEZE)
         response = text
         for step, _ in self._steps:
-            self._decided_by_kind[_fault_identity(step)] = (step.fault.target, text == HAPPENED)
-        if text == HAPPENED:
+            self._decided_by_kind[_fault_identity(step)] = (step.fault.target, text == AS_PLANNED)
+        if text == AS_PLANNED:
             for step, process in self._steps:
                 self._decide((step,), True, process)
         else:
-            response = self._execute(text) if text != NOTHING else text
+            response = self._execute(text) if text != NO_FAULT else text
             if text.split(" ", 1)[0] in _NON_ANSWER_VERBS:
                 return response
             self._decide(tuple(step for step, _ in self._steps), False)
@@ -193,8 +195,8 @@ class Standstill:
             self._timeline.skip_steps(steps)
             return
         for step in steps:
-            self._timeline.happen(step, process)
-            self._timeline.log.chosen_by_hand(step)
+            self._timeline.approve(step, process)
+            self._timeline.log.log_approval(step)
 
     async def _resume_after_answer(self, text: str) -> None:
         await self._resume(lambda: self._record_phase("goes on", answer=text))
@@ -203,11 +205,11 @@ class Standstill:
         await self._processes.wait_until_frozen()
         if self._since_ns:
             await self._servers_stopped.wait()
-            await self._servers.go_on()
+            await self._servers.resume()
             self._since_ns = 0
-            self._time.run(PARTS, now_us())
+            self._time.set_speed(REAL_TIME_SPEED, now_us())
         tell()
-        self._processes.resume(self._timeline.processes.paused_processes)
+        self._processes.resume(self._timeline.processes.pending_pauses)
 
 
 def _fault_identity(step: Step) -> tuple[str, str, str]:

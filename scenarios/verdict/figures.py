@@ -12,8 +12,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.card.alerts import Alert, ConditionedSource, Term, terms
-from scenarios.card.view import KINDS, Source, field, holds, words
+from scenarios.card.alerts import Alert, ConditionedSource, Term, parse_terms
+from scenarios.card.view import KINDS, Source, evaluate_test, field, format_value
 from scenarios.records import Records, RecordsBroken
 from scenarios.records.outcome import AlertFired
 
@@ -32,18 +32,18 @@ class SourceRecord(msgspec.Struct, frozen=True):
     line: dict[str, Any]
 
 
-class Figure:
+class Metric:
     """Computes one term of a metric expression incrementally."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
         self.term = term
         self.began_ns = began_ns
 
-    def take(self, record: SourceRecord) -> None:
-        if is_of(self.term.of, record):
+    def add(self, record: SourceRecord) -> None:
+        if matches_source(self.term.of, record):
             self.add_primary(record)
         for other in self.term.others:
-            if is_of(other, record):
+            if matches_source(other, record):
                 self.add_other(record)
 
     def add_primary(self, record: SourceRecord) -> None:
@@ -60,10 +60,10 @@ class Figure:
 
     def key(self, record: SourceRecord) -> str:
         """Return the record's group: the values of the term's `by` fields."""
-        return " ".join(words(field(record.line, name)) for name in self.term.by)
+        return " ".join(format_value(field(record.line, name)) for name in self.term.by)
 
 
-class _Count(Figure):
+class _Count(Metric):
     """Implements `count`, `sum`, `newest`, `silence` and `share`."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -98,7 +98,7 @@ class _Count(Figure):
         return self.count
 
 
-class _GroupCounts(Figure):
+class _GroupCounts(Metric):
     """Implements `most` and `surplus`."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -114,7 +114,7 @@ class _GroupCounts(Figure):
         return self.counts.total() - len(self.counts)
 
 
-class _Distinct(Figure):
+class _Distinct(Metric):
     """Implements `distinct`."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -123,13 +123,13 @@ class _Distinct(Figure):
 
     def add_primary(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
-        self.newest[self.key(record)][words(field(record.line, "by") or record.process)] = words(found)
+        self.newest[self.key(record)][format_value(field(record.line, "by") or record.process)] = format_value(found)
 
     def value(self, now_ns: int) -> Value:
         return sum(len({*values.values()}) > 1 for values in self.newest.values())
 
 
-class _Outstanding(Figure):
+class _Outstanding(Metric):
     """Implements `lacking` and `oldest`: tracks the keys that have no follow-up record yet."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -151,7 +151,7 @@ class _Outstanding(Figure):
         return sum(now_ns - at_ns >= self.term.after_s * NS for at_ns in self.since.values())
 
 
-class _Stale(Figure):
+class _Stale(Metric):
     """Implements `stale`. It compares with the values at request time, since a write can overtake a response."""
 
     def __init__(self, term: Term, began_ns: int) -> None:
@@ -160,10 +160,10 @@ class _Stale(Figure):
         self.known_at_request: dict[tuple[str, Any], dict[str, float]] = {}
         self.count = 0
 
-    def take(self, record: SourceRecord) -> None:
+    def add(self, record: SourceRecord) -> None:
         if record.folder == "history" and record.kind == "invoke":
             self.known_at_request[record.process, record.line.get("index")] = dict(self.known)
-        super().take(record)
+        super().add(record)
 
     def add_primary(self, record: SourceRecord) -> None:
         found = field(record.line, self.term.field)
@@ -179,7 +179,7 @@ class _Stale(Figure):
         return self.count
 
 
-_METRIC_TYPES: dict[str, Callable[[Term, int], Figure]] = {
+_METRIC_TYPES: dict[str, Callable[[Term, int], Metric]] = {
     "count": _Count,
     "sum": _Count,
     "newest": _Count,
@@ -194,15 +194,15 @@ _METRIC_TYPES: dict[str, Callable[[Term, int], Figure]] = {
 }
 
 
-def is_of(of: ConditionedSource, record: SourceRecord) -> bool:
+def matches_source(of: ConditionedSource, record: SourceRecord) -> bool:
     """Return whether a record belongs to a source and meets its conditions."""
     source = of.source
     if (source.folder, source.kind) != (record.folder, record.kind) or source.name not in ("", record.process):
         return False
-    return all(holds(condition.test, field(record.line, condition.field)) for condition in of.where)
+    return all(evaluate_test(condition.test, field(record.line, condition.field)) for condition in of.where)
 
 
-class Watch:
+class AlertEvaluator:
     """Evaluates one alert rule over one run. `quiet` is the baseline value, for a rule that compares against one."""
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, quiet: Value = None) -> None:
@@ -210,7 +210,7 @@ class Watch:
         self._began_ns = began_ns
         self._scale = scale
         self._quiet = quiet
-        self._metrics = [_METRIC_TYPES[term.verb](term, began_ns) for term in terms(alert.measure)]
+        self._metrics = [_METRIC_TYPES[term.verb](term, began_ns) for term in parse_terms(alert.measure)]
         self._since_ns = 0
         self.fired: AlertFired | None = None
 
@@ -218,30 +218,30 @@ class Watch:
     def sources(self) -> list[Source]:
         return [of.source for figure in self._metrics for of in (figure.term.of, *figure.term.others)]
 
-    def take(self, record: SourceRecord) -> None:
+    def add(self, record: SourceRecord) -> None:
         for figure in self._metrics:
-            figure.take(record)
+            figure.add(record)
 
-    def figure(self, now_ns: int) -> Value:
+    def metric_value(self, now_ns: int) -> Value:
         """Return the value of the metric expression, with durations divided by the run's time scale."""
         values = [figure.value(now_ns) for figure in self._metrics]
         if any(value is None for value in values):
             return None
         first, *rest = [
             value / self._scale if term.verb in ("silence", "oldest") else value
-            for value, term in zip(values, terms(self.alert.measure), strict=True)
+            for value, term in zip(values, parse_terms(self.alert.measure), strict=True)
             if value is not None
         ]
         return first - sum(rest)
 
     def value(self, now_ns: int) -> Value:
         """Return the value that the rule tests: the metric, or its percent change from the baseline."""
-        value = self.figure(now_ns)
+        value = self.metric_value(now_ns)
         if value is None or not self.alert.against:
             return value
         return None if not self._quiet else 100 * (value - self._quiet) / self._quiet
 
-    def look(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
+    def check(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
         """Return the alert if it fires now, which happens at most once.
 
         A rule that compares against a baseline is evaluated only when the workload is `over`.
@@ -249,7 +249,7 @@ class Watch:
         if self.alert.against and not over:
             return None
         value = self.value(now_ns)
-        if self.fired is not None or value is None or not holds(self.alert.when, value):
+        if self.fired is not None or value is None or not evaluate_test(self.alert.when, value):
             self._since_ns = 0
             return None
         self._since_ns = self._since_ns or now_ns
@@ -261,41 +261,43 @@ class Watch:
         return self.fired
 
 
-def fired(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
+def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertFired, ...]:
     """Return the alerts that fired during a finished run, in time order.
 
     Rules that need a baseline are skipped. Damaged records give no alerts; the verdict reports the damage.
     """
     try:
-        watches = watched([alert for alert in alerts if not alert.against], records)
+        watches = replay_alerts([alert for alert in alerts if not alert.against], records)
     except RecordsBroken:
         return ()
     return tuple(sorted((watch.fired for watch in watches if watch.fired is not None), key=lambda alert: alert.at_s))
 
 
-def measured(measure: str, records: Records) -> float:
+def evaluate_metric(measure: str, records: Records) -> float:
     """Return the value of a metric expression at the end of a run, or 0 if it is undefined."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
-    watch = Watch(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
+    watch = AlertEvaluator(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
     for record in _records_in_order(records, watch.sources):
-        watch.take(record)
-    return watch.figure(ended_ns) or 0.0
+        watch.add(record)
+    return watch.metric_value(ended_ns) or 0.0
 
 
-def watched(alerts: Iterable[Alert], records: Records, quiet: Mapping[str, float] | None = None) -> list[Watch]:
+def replay_alerts(
+    alerts: Iterable[Alert], records: Records, quiet: Mapping[str, float] | None = None
+) -> list[AlertEvaluator]:
     """Replay a finished run through the alert rules and return their evaluators. `quiet` holds the baselines."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
     scale = records.params().scale
-    watches = [Watch(alert, began_ns, scale, alert.baseline(quiet or {})) for alert in alerts]
+    watches = [AlertEvaluator(alert, began_ns, scale, alert.baseline(quiet or {})) for alert in alerts]
     waiting = _records_in_order(records, [of for watch in watches for of in watch.sources])
     record = next(waiting, None)
     for tick_ns in range(began_ns, ended_ns + EVALUATION_INTERVAL_NS, EVALUATION_INTERVAL_NS):
         while record is not None and record.at_ns <= tick_ns:
             for watch in watches:
-                watch.take(record)
+                watch.add(record)
             record = next(waiting, None)
         for watch in watches:
-            watch.look(tick_ns, over=tick_ns >= ended_ns)
+            watch.check(tick_ns, over=tick_ns >= ended_ns)
     return watches
 
 

@@ -26,18 +26,18 @@ from cluster.core.errors import NewerFormat, UsageError
 from cluster.text.input_files import read_file, read_json
 from cluster.text.input_limits import RUN_FILE_BYTES_MAX
 from scenarios.catalog import Incident, load
-from scenarios.lines import write_whole
+from scenarios.lines import write_atomically
 from scenarios.records import Judgement, Records, RecordsBroken
 from scenarios.records.coverage_labels import by_key
 from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations
 from scenarios.records.retention import in_use
 from scenarios.records.version import check_version
-from scenarios.verdict.figures import fired
+from scenarios.verdict.figures import find_fired_alerts
 
 VERDICT = "verdict.json"
 
 
-class Sealed(msgspec.Struct, frozen=True):
+class VerdictFile(msgspec.Struct, frozen=True):
     """The contents of `verdict.json`."""
 
     outcome: Outcome
@@ -60,7 +60,7 @@ def judge(
             records.ledger(ledger)
         if not failed:  # a partial run proves nothing
             found = incident.oracle.judge(records, params)
-            alerts = fired(incident.card.drill.alert, records)
+            alerts = find_fired_alerts(incident.card.drill.alert, records)
     except RecordsBroken as broken:
         why = why or str(broken)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
@@ -101,10 +101,11 @@ def _violations(found: Judgement) -> Violations:
     return Violations(len(found.violations), by_rule, found.violations[:EVIDENCE_MAX])
 
 
-def seal(run_dir: Path, outcome: Outcome) -> None:
+def write_verdict(run_dir: Path, outcome: Outcome) -> None:
     """Write `verdict.json` atomically, with the hashes of the run's record files."""
-    write_whole(
-        run_dir / VERDICT, msgspec.json.format(msgspec.json.encode(Sealed(outcome, digests(run_dir))), indent=1) + b"\n"
+    write_atomically(
+        run_dir / VERDICT,
+        msgspec.json.format(msgspec.json.encode(VerdictFile(outcome, digests(run_dir))), indent=1) + b"\n",
     )
 
 
@@ -117,15 +118,15 @@ def digests(run_dir: Path) -> dict[str, str]:
     }
 
 
-def read_verdict(run_dir: Path) -> Sealed:
+def read_verdict(run_dir: Path) -> VerdictFile:
     """Read a run's `verdict.json`. Raise `UsageError` if it is missing or unreadable."""
     check_version(run_dir)
     return _read_verdict_file(run_dir)
 
 
-def _read_verdict_file(run_dir: Path) -> Sealed:
+def _read_verdict_file(run_dir: Path) -> VerdictFile:
     try:
-        return read_json(run_dir / VERDICT, Sealed, RUN_FILE_BYTES_MAX)
+        return read_json(run_dir / VERDICT, VerdictFile, RUN_FILE_BYTES_MAX)
     except (FileNotFoundError, NotADirectoryError):
         raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT}") from None
 
@@ -266,7 +267,7 @@ def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
     return None
 
 
-def other_side(run_dir: Path) -> Path | None:
+def find_counterpart(run_dir: Path) -> Path | None:
     """Return the nearest finished run of the other variant with the same seed and time scale, if any.
 
     A pair runs the broken variant first, so later runs are preferred for a broken run and earlier ones for a fixed run.

@@ -13,7 +13,7 @@ from itertools import product, zip_longest
 import msgspec
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card, choose
+from scenarios.card.model import IncidentSpec, resolve_settings
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.report import violations_by_rule
 
@@ -58,7 +58,7 @@ class Table(msgspec.Struct, frozen=True):
 # ---- planning
 
 
-def changes(card: Card) -> dict[Settings, str]:
+def plan_runs(card: IncidentSpec) -> dict[Settings, str]:
     """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
     single = [(setting,) for toggle in card.toggle for setting in _settings_unlike_broken(card, toggle.name)]
     both = (
@@ -74,15 +74,15 @@ def name_of_run(settings: Settings) -> str:
     return " ".join(settings) or "broken"
 
 
-def _settings_unlike_broken(card: Card, name: str) -> list[str]:
+def _settings_unlike_broken(card: IncidentSpec, name: str) -> list[str]:
     """Return `NAME=VALUE` for each value that differs from the broken variant's."""
     toggle = next(toggle for toggle in card.toggle if toggle.name == name)
     return [f"{name}={value}" for value in toggle.values if value != toggle.broken]
 
 
-def _conflict_of(card: Card, settings: Settings) -> str:
+def _conflict_of(card: IncidentSpec, settings: Settings) -> str:
     try:
-        choose(card, "broken", settings)
+        resolve_settings(card, "broken", settings)
     except UsageError as error:
         return str(error)
     return ""
@@ -91,12 +91,12 @@ def _conflict_of(card: Card, settings: Settings) -> str:
 # ---- results
 
 
-def row_of(changed: str, outcome: Outcome) -> Row:
+def build_row(changed: str, outcome: Outcome) -> Row:
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
     return Row(changed, dict(by_count), outcome)
 
 
-def table_of(card: Card, rows: Sequence[Row]) -> Table | None:
+def build_table(card: IncidentSpec, rows: Sequence[Row]) -> Table | None:
     """Build the cross table, or return None if the spec has no `[matrix]`."""
     if card.matrix is None:
         return None
@@ -109,12 +109,12 @@ def table_of(card: Card, rows: Sequence[Row]) -> Table | None:
     )
 
 
-def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
+def _cells(card: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
     assert card.matrix is not None
     crossed = card.matrix
     outcomes = {row.changed: row.outcome for row in rows}
     values = {toggle.name: toggle.values for toggle in card.toggle}
-    broken = card.toggles("broken")
+    broken = card.variant_settings("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
         settings = {crossed.rows: row, crossed.columns: column}
         changed = name_of_run(tuple(f"{name}={value}" for name, value in settings.items() if value != broken[name]))
@@ -130,7 +130,7 @@ def _cells(card: Card, rows: Sequence[Row]) -> Iterator[Cell]:
 # ---- text output
 
 
-def words_of_matrix(rows: Sequence[Row], left_out: Mapping[str, str], table: Table | None) -> str:
+def format_matrix(rows: Sequence[Row], left_out: Mapping[str, str], table: Table | None) -> str:
     """Format the results; `left_out` maps skipped runs to reasons.
 
     Runs that change two settings appear only in the table, unless they were inconclusive.

@@ -12,15 +12,15 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios import catalog
 from scenarios.card.faults import Fault
-from scenarios.card.model import Card, SeedRow
-from scenarios.card.parts import Length
-from scenarios.card.view import View, rule_in_words
+from scenarios.card.model import IncidentSpec, SeedRow
+from scenarios.card.parts import DurationSpec
+from scenarios.card.view import View, rule_display_name
 from scenarios.catalog import Entry
 from scenarios.faults.log import comparable_log
 from scenarios.model import Metamorphic
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, fault_name, variant_name
-from scenarios.seed_rows import Reported
+from scenarios.seed_rows import ReportRow
 from scenarios.verdict.judging import LatestVerdict
 
 _EVIDENCE_SHOWN = 3
@@ -56,7 +56,7 @@ class Case(msgspec.Struct, frozen=True):
     outcome: Outcome
 
 
-def pair(card: Card, broken: Outcome, canonical: Outcome) -> Pair:
+def compare_pair(card: IncidentSpec, broken: Outcome, canonical: Outcome) -> Pair:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
     same = _faults(broken) == _faults(canonical)
     failed = broken.verdict == "FAIL" and broken.violations.count >= card.verdict.at_least
@@ -74,7 +74,7 @@ def _faults(outcome: Outcome) -> list[dict[str, Any]]:
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
 
-def case(wanted: Metamorphic, outcome: Outcome) -> Case:
+def check_case(wanted: Metamorphic, outcome: Outcome) -> Case:
     """Compare a run with the expectation of its metamorphic case."""
     good = outcome.verdict == wanted.expect and outcome.violations.count >= wanted.min_v
     return Case(wanted.name, wanted.why, wanted.expect, wanted.min_v, good, outcome)
@@ -94,16 +94,16 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
     except UsageError:  # the run may be of an incident that this version does not have
         card = None
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
-    return [(rule_in_words(card.view if card is not None else View(), rule), count) for rule, count in by_count]
+    return [(rule_display_name(card.view if card is not None else View(), rule), count) for rule, count in by_count]
 
 
-def words_of_run(outcome: Outcome) -> str:
+def format_run(outcome: Outcome) -> str:
     variant = variant_name(outcome.variant)
     violations = _violations(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
     lines += [f"  {_settings(outcome.toggles)}   seed {outcome.seed}"]
-    lines += [f"  manual actions: {', '.join(outcome.deeds())}"] if outcome.by_hand else []
-    lines += [f"  ! {trouble}" for trouble in outcome.troubles()]
+    lines += [f"  manual actions: {', '.join(outcome.manual_actions())}"] if outcome.by_hand else []
+    lines += [f"  ! {trouble}" for trouble in outcome.problems()]
     lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.says}" for alert in outcome.alerts]
     lines += [f"  {count} × {rule}" for rule, count in violations_by_rule(outcome)]
     for evidence in outcome.violations.evidence[:_EVIDENCE_SHOWN]:
@@ -117,8 +117,8 @@ def words_of_run(outcome: Outcome) -> str:
     return "\n".join(lines)
 
 
-def words_of_pair(found: Pair) -> str:
-    lines = [words_of_run(found.broken), words_of_run(found.canonical)]
+def format_pair(found: Pair) -> str:
+    lines = [format_run(found.broken), format_run(found.canonical)]
     verdicts = found.broken.verdict, found.canonical.verdict
     if found.why:
         lines.append(f"✗ {found.why}")
@@ -128,7 +128,7 @@ def words_of_pair(found: Pair) -> str:
     return "\n".join(lines)
 
 
-def words_of_cases(cases: Iterable[Case]) -> str:
+def format_cases(cases: Iterable[Case]) -> str:
     lines = []
     for found in cases:
         wanted = found.expect + (f" with at least {_violations(found.min_v)}" if found.min_v else "")
@@ -138,7 +138,7 @@ def words_of_cases(cases: Iterable[Case]) -> str:
     return "\n".join(lines)
 
 
-def words_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
+def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
     lines: list[str] = []
     family = ""
     for entry in entries:
@@ -171,7 +171,7 @@ def _verdict_text(last: LatestVerdict | None) -> str:
     return f"{last.verdict}, then ERROR" if last.error and last.verdict != "ERROR" else last.verdict
 
 
-def words_of_row(row: Reported) -> str:
+def format_report_row(row: ReportRow) -> str:
     """Describe an incident that is in the report but not implemented."""
     lines = [f"{row.n:02} {row.seed.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
     return "\n".join([*lines, *_format_report(row.seed)])
@@ -192,7 +192,7 @@ def _format_report(seed: SeedRow) -> list[str]:
     return lines
 
 
-def words_of_card(card: Card) -> str:
+def format_spec(card: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
     head = card.scenario
     lines = [f"{head.n:02} {head.title}", f"   {head.family} · {head.mechanism} · time limit {head.duration_s:g} s", ""]
@@ -229,15 +229,15 @@ class Section(NamedTuple):
     paragraphs: tuple[str, ...]
 
 
-Parts = tuple[Section, ...]
+Sections = tuple[Section, ...]
 
 
-def parts_of_row(row: Reported) -> Parts:
+def report_row_sections(row: ReportRow) -> Sections:
     """Return the sections of an incident that only has its original report."""
     return (*_report_sections(row.seed), Section("real_world", "RELATED READING", row.seed.real_world))
 
 
-def parts_of_card(card: Card) -> Parts:
+def spec_sections(card: IncidentSpec) -> Sections:
     """Return the non-empty sections of an incident in reading order. Settings are drawn separately."""
     sections = (
         Section("summary", "SUMMARY", (card.scenario.summary,)),
@@ -257,7 +257,7 @@ def parts_of_card(card: Card) -> Parts:
     )
 
 
-def _report_sections(seed: SeedRow) -> Parts:
+def _report_sections(seed: SeedRow) -> Sections:
     return (
         Section("report", "ORIGINAL REPORT", _report_lines(seed)),
         Section("patterns", "FAILURE PATTERNS", seed.patterns),
@@ -304,18 +304,20 @@ def _describe_trigger(fault: Fault, last: Fault) -> str:
     return f"{_format_duration(fault.at_ms)} into the run" if fault.at_ms else "before the run starts"
 
 
-def _format_duration(length: Length) -> str:
+def _format_duration(length: DurationSpec) -> str:
     """Format a duration as `900 ms`, or as the spec's expression, such as `ttl_ms * 2.5`."""
     return length if isinstance(length, str) else f"{length:g} ms"
 
 
-def document_of_card(card: Card) -> dict[str, Any]:
+def spec_to_json(card: IncidentSpec) -> dict[str, Any]:
     document = msgspec.to_builtins(card)
     assert isinstance(document, dict)
     return document
 
 
-def document_of_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> list[dict[str, Any]]:
+def incident_list_to_json(
+    entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]
+) -> list[dict[str, Any]]:
     """Build the JSON form of the incident list.
 
     Per variant, `last` is null if no run has finished, and `error` is null unless the newest run ended in ERROR.
@@ -349,7 +351,7 @@ def _last_of_variant(
     return last.get(entry.row.slug, {}).get(variant)
 
 
-def document_of_row(row: Reported) -> dict[str, Any]:
+def report_row_to_json(row: ReportRow) -> dict[str, Any]:
     document = msgspec.to_builtins(row)
     assert isinstance(document, dict)
     return document | {"built": False}

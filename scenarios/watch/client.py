@@ -17,7 +17,7 @@ from pathlib import Path
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
 from cluster.net.connection import FramedConnection
 from cluster.processes import launch
-from scenarios.watch.messages import ASKS, NEWS, Ask, Judged, News
+from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RunFinished, RunUpdate
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, Refused, RunRequest
 
 _ACCEPTED_WITHIN_S = 30.0
@@ -48,7 +48,9 @@ class RunSession:
         """
         process = launch.start("scenarios", REQUESTS.encode(request))
         try:
-            accepted = _accepted_or_raise(await launch.answer(process, "the run did not start", _ACCEPTED_WITHIN_S))
+            accepted = _accepted_or_raise(
+                await launch.read_response(process, "the run did not start", _ACCEPTED_WITHIN_S)
+            )
             connection = _Connection()
             await asyncio.get_running_loop().create_unix_connection(lambda: connection, accepted.socket)
         except BaseException:
@@ -64,21 +66,21 @@ class RunSession:
         """The runner's pid."""
         return self._process.pid
 
-    def ask(self, text: str) -> int:
+    def submit(self, text: str) -> int:
         """Send a command line and return the request number that its `Answered` will carry."""
         self._last_request += 1
-        self._connection.send(ASKS, Ask(self._last_request, text))
+        self._connection.send(RUN_COMMANDS, CommandRequest(self._last_request, text))
         return self._last_request
 
-    async def news(self) -> AsyncIterator[tuple[News, ...]]:
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         """Yield batches of updates in order until the run ends. Raise `LostRun` if it ends without a verdict."""
         judged = False
         while batch := await self._connection.next():
-            judged = judged or any(isinstance(one, Judged) for one in batch)
+            judged = judged or any(isinstance(one, RunFinished) for one in batch)
             yield batch
         if not judged and not self._closing:
             await self._wait_for_exit()
-            raise LostRun(f"the run ended without a verdict: {launch.last_words(self._process.stderr)}")
+            raise LostRun(f"the run ended without a verdict: {launch.read_last_error(self._process.stderr)}")
 
     async def close(self) -> None:
         """Detach, end the run if it is still going, and wait for the runner to exit. Safe to call concurrently."""
@@ -103,14 +105,14 @@ class RunSession:
             await asyncio.to_thread(self._process.wait)
 
 
-class _Connection(FramedConnection[News]):
+class _Connection(FramedConnection[RunUpdate]):
     def __init__(self) -> None:
-        super().__init__(NEWS)
-        self._waiting: deque[News] = deque()
+        super().__init__(RUN_UPDATES)
+        self._waiting: deque[RunUpdate] = deque()
         self._arrived = asyncio.Event()
         self._lost = False
 
-    async def next(self) -> tuple[News, ...]:
+    async def next(self) -> tuple[RunUpdate, ...]:
         """Wait for updates and return all that have arrived. Return an empty tuple once the connection has ended."""
         while not self._waiting and not self._lost:
             self._arrived.clear()
@@ -120,7 +122,7 @@ class _Connection(FramedConnection[News]):
         self.resume_reading()
         return batch
 
-    def received(self, message: News) -> None:
+    def received(self, message: RunUpdate) -> None:
         self._waiting.append(message)
         if len(self._waiting) == _WAITING_MAX:
             self.pause_reading()

@@ -10,16 +10,16 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from scenarios.card.demo import Demo, LargeNumber, Sentence, test_of
-from scenarios.card.view import holds, read_source, words
-from scenarios.watch.differences import rank_of_cell, text_of
+from scenarios.card.demo import Caption, Demo, LargeNumber, counter_comparison
+from scenarios.card.view import evaluate_test, format_value, read_source
+from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 
 READ_S = 3.0  # minimum display time of a caption
 _NUMBER = re.compile(r"\d+")
 
 
-def number_of(run: RunView, number: LargeNumber) -> int | None:
+def headline_number(run: RunView, number: LargeNumber) -> int | None:
     """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
     found = _of_counter(run, number) if number.counter else _of_column(run, number)
     scale = run.opened.scale if run.opened is not None and number.seconds else 1.0
@@ -30,7 +30,7 @@ def _of_counter(run: RunView, number: LargeNumber) -> int | None:
     titles = [counter.title for counter in run.view.counter]
     if number.counter not in titles:
         return None
-    found = _NUMBER.match(text_of(run.counters[titles.index(number.counter)].compared))
+    found = _NUMBER.match(format_cell(run.counters[titles.index(number.counter)].compared))
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 
@@ -42,22 +42,22 @@ def _of_column(run: RunView, number: LargeNumber) -> int | None:
     if number.show == "bad":
         return sum(rank_of_cell(run, name, place) < 0 for name in run.rows)
     values = [cells[place].value for cells in run.rows.values() if place in cells]
-    return len({words(value) for value in values}) if number.show == "distinct" else sum(map(int, values))
+    return len({format_value(value) for value in values}) if number.show == "distinct" else sum(map(int, values))
 
 
-def sentence_of(run: RunView, demo: Demo, rule: str) -> str:
+def current_caption(run: RunView, demo: Demo, rule: str) -> str:
     """Return the current caption, or "" before the first. `{bad}` is replaced by the violation count of `rule`."""
     caption = _select_caption(run, demo)
     if caption is None:
         return ""
     bad = run.outcome.violations.by_rule.get(rule, 0) if run.outcome is not None else 0
-    number = number_of(run, demo.counter) or 0
+    number = headline_number(run, demo.counter) or 0
     return caption.says.format(number=_number_with_spaces(number), bad=_number_with_spaces(bad))
 
 
-def _select_caption(run: RunView, demo: Demo) -> Sentence | None:
+def _select_caption(run: RunView, demo: Demo) -> Caption | None:
     """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
-    number = number_of(run, demo.counter) or 0
+    number = headline_number(run, demo.counter) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
     for index, sentence in enumerate(demo.say):
         at_ns = _trigger_time_ns(run, sentence.on, number)
@@ -79,9 +79,9 @@ def _select_caption(run: RunView, demo: Demo) -> Sentence | None:
     return demo.say[shown]
 
 
-def sentences_due(run: RunView, demo: Demo) -> tuple[Sentence, ...]:
+def due_captions(run: RunView, demo: Demo) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
-    number = number_of(run, demo.counter) or 0
+    number = headline_number(run, demo.counter) or 0
     return tuple(sentence for sentence in demo.say if _trigger_time_ns(run, sentence.on, number) is not None)
 
 
@@ -92,8 +92,8 @@ def _number_with_spaces(number: int) -> str:
 
 def _trigger_time_ns(run: RunView, moment: str, number: int) -> int | None:
     """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not."""
-    if test := test_of(moment):
-        return 0 if run.went_ns and holds(test, number) else None
+    if test := counter_comparison(moment):
+        return 0 if run.went_ns and evaluate_test(test, number) else None
     kind, _, what = moment.partition(":")
     moments: dict[str, Callable[[], Iterable[int]]] = {
         "begin": lambda: [run.went_ns] if run.went_ns else [],

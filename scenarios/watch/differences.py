@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
-from scenarios.card.view import Column, holds, read_measure, words
+from scenarios.card.view import Column, evaluate_test, format_value, read_measure
 from scenarios.watch.run_view import Cell, RunView
 
 VALUE_CHARS_MAX = 20
@@ -74,7 +74,7 @@ class Differences(msgspec.Struct, frozen=True):
     rule_words: dict[str, str] = {}
 
 
-def differences(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -> Differences:
+def compare_runs(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -> Differences:
     """Compare two runs that have verdicts. `cure` is the incident's minimal fix, as `SETTING=VALUE` strings."""
     sides = broken, canonical
     names = list(dict.fromkeys(name for run in sides for name in run.rows))
@@ -143,7 +143,7 @@ def _improved_rows(sides: tuple[RunView, RunView], names: list[str], i: int) -> 
 def _change(sides: tuple[RunView, RunView], name: str, i: int) -> Change:
     broken, canonical = (
         Value(
-            text_of(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "",
+            format_cell(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "",
             rank_of_cell(run, name, i),
         )
         for run in sides
@@ -209,7 +209,7 @@ def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
     }
     counters = {
         column.title: _neutral_if_passed(
-            sides, *(Value(text_of(cell.value), rank_of(column, cell.compared)) for cell in (one, other))
+            sides, *(Value(format_cell(cell.value), rank_of(column, cell.compared)) for cell in (one, other))
         )
         for column, one, other in zip(sides[0].view.counter, sides[0].counters, sides[1].counters, strict=False)
         if one.value != other.value and not (column.stage and _is_incidental(column, one, other))
@@ -221,7 +221,7 @@ def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
 
 def _is_incidental(column: Column, broken: Cell, canonical: Cell) -> bool:
     """Return whether a stage's difference is incidental: one run has no value, or the fixed run's is worse."""
-    if not (text_of(broken.value) and text_of(canonical.value)):
+    if not (format_cell(broken.value) and format_cell(canonical.value)):
         return True
     return rank_of(column, canonical.compared) < rank_of(column, broken.compared)
 
@@ -240,7 +240,7 @@ def _texts(sides: tuple[RunView, RunView]) -> Texts | None:
 
 def _words_by_row(run: RunView, i: int) -> dict[str, str]:
     """Return the untruncated text of column `i` for each row."""
-    return {name: words(cells[i].value) for name, cells in run.rows.items() if i in cells}
+    return {name: format_value(cells[i].value) for name, cells in run.rows.items() if i in cells}
 
 
 def _rules(sides: tuple[RunView, RunView]) -> dict[str, Change]:
@@ -254,7 +254,7 @@ def _rules(sides: tuple[RunView, RunView]) -> dict[str, Change]:
     }
 
 
-def struck(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
+def bad_in_both_runs(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
     """Return the cells (row, column) and counters ("", index) that are bad in both runs, so caused by the fault."""
     if broken.view != canonical.view:
         return frozenset()
@@ -271,10 +271,10 @@ def struck(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
 
 def rank_of(column: Column, value: object) -> int:
     """Return -1 if the incident spec calls the value bad, 1 if good, else 0. In an `each` column, one bad item wins."""
-    values = words(value) if read_measure(column)[0] == "each" and value is not None else (value,)
-    if any(value is not None and holds(column.bad, value) for value in values):
+    values = format_value(value) if read_measure(column)[0] == "each" and value is not None else (value,)
+    if any(value is not None and evaluate_test(column.bad, value) for value in values):
         return -1
-    return int(any(value is not None and holds(column.good, value) for value in values))
+    return int(any(value is not None and evaluate_test(column.good, value) for value in values))
 
 
 def rank_of_cell(run: RunView, name: str, i: int) -> int:
@@ -290,11 +290,11 @@ def rank_of_cell(run: RunView, name: str, i: int) -> int:
     return rank_of(column, cells[i].compared)
 
 
-def text_of(value: object) -> str:
+def format_cell(value: object) -> str:
     """Format a value for a table, truncated to `VALUE_CHARS_MAX`."""
     if value is None:
         return ""
-    text = _rounded(value) if isinstance(value, float) else words(value)
+    text = _rounded(value) if isinstance(value, float) else format_value(value)
     return text if len(text) <= VALUE_CHARS_MAX else text[: VALUE_CHARS_MAX - 1] + "…"
 
 

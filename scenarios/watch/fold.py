@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from scenarios.card.links import STANDS
+from scenarios.card.links import PROXY_STARTED_EVENT
 from scenarios.card.view import (
     KINDS,
     Column,
@@ -21,41 +21,41 @@ from scenarios.card.view import (
     column_part_for,
     concerns_file,
     field,
+    format_value,
     kind_of,
     meets_conditions,
     read_measure,
     read_source,
-    said,
+    retracts_value,
+    stage_text,
     stage_value,
-    takes_value_back,
-    words,
 )
 from scenarios.watch import run_view as s
-from scenarios.watch.messages import Answered, Clock, Judged, News, Opened, RecordLines
+from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunDescription, RunFinished, RunUpdate
 
 _STATES = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
 _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "ended" line for these
 _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
 
 
-def fold_all(run: s.RunView, news: Iterable[News]) -> s.RunView:
+def fold_all(run: s.RunView, news: Iterable[RunUpdate]) -> s.RunView:
     """Return the view after applying the messages in order."""
     for one in news:
         match one:
-            case Opened():
+            case RunDescription():
                 run = _opened(run, one)
             case RecordLines():
                 run = _fold_lines(run, one)
             case Clock(mono_ns=now_ns, behind=behind, stood_ns=stood_ns):
                 run = replace(run, now_ns=max(run.now_ns, now_ns), behind=behind, stood_ns=stood_ns)
-            case Answered(request=request, ok=ok, text=text):
+            case CommandResponse(request=request, ok=ok, text=text):
                 run = replace(run, answer=s.Answer(request, ok, text))
-            case Judged(outcome=outcome):
+            case RunFinished(outcome=outcome):
                 run = replace(run, outcome=outcome)
     return run
 
 
-def _opened(run: s.RunView, opened: Opened) -> s.RunView:
+def _opened(run: s.RunView, opened: RunDescription) -> s.RunView:
     empty = tuple(
         s.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
         for counter in opened.view.counter
@@ -287,8 +287,8 @@ def _cell_after_record(
     if isinstance(part, Stage):
         if before is not None and at_ns < before.at_ns:
             return before
-        return s.Cell(said(part, line), at_ns, code=stage_value(part, line))
-    if takes_value_back(part, kind):
+        return s.Cell(stage_text(part, line), at_ns, code=stage_value(part, line))
+    if retracts_value(part, kind):
         return _cleared_cell(part, before, line, at_ns)
     return _cell(part, before, line, at_ns)
 
@@ -299,10 +299,10 @@ def _is_event(
     """Return whether the timeline marks this record: it is counted, or its value has changed. Update `before`."""
     if isinstance(part, Column) and read_measure(part)[0] != "newest":
         return True
-    value = said(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
+    value = stage_text(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
     if isinstance(value, int | float | dict):
         return False  # a gauge, which is reported repeatedly
-    now = row, words(value)
+    now = row, format_value(value)
     changed = before.get(place) != now
     before[place] = now
     return changed
@@ -315,16 +315,16 @@ def _cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: in
     if how == "count":
         return s.Cell((old or 0) + 1, newest_ns)
     if how == "repeats":
-        said_now = words([field(line, one) for one in name.split()])
+        said_now = format_value([field(line, one) for one in name.split()])
         known = before.known if before is not None else frozenset()
         return s.Cell((old or 0) + (said_now in known), newest_ns, known | {said_now})
     value = field(line, name)
     if how == "sum":
         return s.Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
     if how == "each":
-        return s.Cell(f"{old or ''}{words(value)[:1]}"[-s.EACH_MAX :], newest_ns)
+        return s.Cell(f"{old or ''}{format_value(value)[:1]}"[-s.EACH_MAX :], newest_ns)
     if how == "words":
-        return s.Cell(f"{old or ''} {words(value)}".lstrip()[: s.WORDS_CHARS_MAX], newest_ns)
+        return s.Cell(f"{old or ''} {format_value(value)}".lstrip()[: s.WORDS_CHARS_MAX], newest_ns)
     return s.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
 
 
@@ -349,7 +349,11 @@ def _with_traces(run: s.RunView, batch: RecordLines) -> s.RunView:
 
 def _with_proxy_ends(run: s.RunView, name: str, batch: RecordLines) -> s.RunView:
     """Record which link a proxy serves, from its trace."""
-    ends = [(str(line.get("src", "")), str(line.get("dst", ""))) for line in batch.lines if line.get("event") == STANDS]
+    ends = [
+        (str(line.get("src", "")), str(line.get("dst", "")))
+        for line in batch.lines
+        if line.get("event") == PROXY_STARTED_EVENT
+    ]
     if not ends:
         return run
     return replace(
@@ -360,7 +364,7 @@ def _with_proxy_ends(run: s.RunView, name: str, batch: RecordLines) -> s.RunView
 def _format_fields(line: dict[str, Any]) -> str:
     """Format a trace event's fields as `name=value`. Omit nested objects, which are data for drawings."""
     return " ".join(
-        f"{name}={words(value)}"
+        f"{name}={format_value(value)}"
         for name, value in line.items()
         if name not in _ENVELOPE_FIELDS and not isinstance(value, dict)
     )

@@ -19,14 +19,14 @@ from scenarios.records.outcome import Outcome
 LINES_MAX = 500  # per message
 # Lines that a client may send besides operator commands: start a waiting workload, freeze the run, and resume it.
 GO = "go"
-STAND = "stand"
-GO_ON = "go on"
+FREEZE = "stand"
+RESUME = "go on"
 # Answers to a manual run's question. Run directories store them, so they must not be reworded.
-HAPPENED = "as it happened"
-NOTHING = "nothing"
+AS_PLANNED = "as it happened"
+NO_FAULT = "nothing"
 
 
-class Member(msgspec.Struct, frozen=True, array_like=True):
+class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
     """A process of the run.
 
     Attributes:
@@ -41,7 +41,7 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     editor: bool = False
 
 
-class Planned(msgspec.Struct, frozen=True, array_like=True):
+class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
     """A fault in the incident spec. `strikes` is False if the run's settings disable it."""
 
     do: str
@@ -51,7 +51,7 @@ class Planned(msgspec.Struct, frozen=True, array_like=True):
     strikes: bool = True
 
 
-class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
+class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
     """The first message, which describes the run.
 
     Attributes:
@@ -68,8 +68,8 @@ class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
     scale: float
     run_dir: str
     duration_s: float
-    processes: tuple[Member, ...]
-    plan: tuple[Planned, ...]
+    processes: tuple[ProcessDescription, ...]
+    plan: tuple[PlannedFault, ...]
     hot: dict[str, tuple[str, ...]]
     view: View
     window: Window | None
@@ -99,27 +99,27 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
     stood_ns: int = 0
 
 
-class Answered(msgspec.Struct, frozen=True, array_like=True, tag="answered"):
-    """The response to an `Ask`. `ok` means that the command was issued; its effect may come later."""
+class CommandResponse(msgspec.Struct, frozen=True, array_like=True, tag="answered"):
+    """The response to an `CommandRequest`. `ok` means that the command was issued; its effect may come later."""
 
     request: int
     ok: bool
     text: str
 
 
-class Judged(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
+class RunFinished(msgspec.Struct, frozen=True, array_like=True, tag="judged"):
     """The last message of a completed run, with its verdict."""
 
     outcome: Outcome
 
 
-class Ask(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
+class CommandRequest(msgspec.Struct, frozen=True, array_like=True, tag="ask"):
     """A command line from a client: an operator command or one of the lines defined above, such as `GO`."""
 
     request: int
     text: str
 
 
-News = Opened | RecordLines | Clock | Answered | Judged
-NEWS: Codec[News] = Codec(News)
-ASKS: Codec[Ask] = Codec(Ask)
+RunUpdate = RunDescription | RecordLines | Clock | CommandResponse | RunFinished
+RUN_UPDATES: Codec[RunUpdate] = Codec(RunUpdate)
+RUN_COMMANDS: Codec[CommandRequest] = Codec(CommandRequest)

@@ -10,7 +10,7 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from scenarios.watch.fold import fold_all, time_of
-from scenarios.watch.messages import Clock, Judged, News, RecordLines
+from scenarios.watch.messages import Clock, RecordLines, RunFinished, RunUpdate
 from scenarios.watch.run_view import RunView
 
 
@@ -29,19 +29,19 @@ class Playback:
         over: Whether every record has been returned.
     """
 
-    def __init__(self, news: Iterable[News]) -> None:
+    def __init__(self, news: Iterable[RunUpdate]) -> None:
         news = tuple(news)
         whole = fold_all(RunView(), news)
         self.went_ns = whole.went_ns
         self.scale = whole.opened.scale if whole.opened is not None else 1.0
-        self._first = [one for one in news if not isinstance(one, RecordLines | Clock | Judged)]
-        self._last = [one for one in news if isinstance(one, Judged)]
+        self._first = [one for one in news if not isinstance(one, RecordLines | Clock | RunFinished)]
+        self._last = [one for one in news if isinstance(one, RunFinished)]
         self._lines = sorted(_lines(one for one in news if isinstance(one, RecordLines)), key=lambda line: line.at_ns)
         self._end_ns = max((line.at_ns for line in self._lines), default=0)
         self._at = 0
         self.over = False
 
-    def until(self, at_ns: int) -> tuple[News, ...]:
+    def advance_to(self, at_ns: int) -> tuple[RunUpdate, ...]:
         """Advance to `at_ns` and return the messages since the previous call."""
         begin = self._at
         while self._at < len(self._lines) and self._lines[self._at].at_ns <= at_ns:

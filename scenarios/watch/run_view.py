@@ -15,11 +15,11 @@ import msgspec
 
 from scenarios.card.view import View
 from scenarios.records.outcome import Outcome
-from scenarios.watch.messages import Opened
+from scenarios.watch.messages import RunDescription
 
 ROWS_MAX = 2_000
 MARKS_MAX = 400
-OPEN_LEAST_NS = 200_000_000
+WINDOW_OPEN_MIN_NS = 200_000_000
 SPANS_MAX = 200
 BEATS_MAX = 2_000
 FAULTS_MAX = 200
@@ -144,7 +144,7 @@ class RunView(msgspec.Struct, frozen=True):
         struck: The cells (row, column) and counters ("", index) that are bad in the other variant too.
     """
 
-    opened: Opened | None = None
+    opened: RunDescription | None = None
     phase: str = ""  # "servers" | "processes" | "waiting" (for `GO`) | "running" | "ending"
     went_ns: int = 0  # when the workload began; 0 before that
     ended_ns: int = 0
@@ -178,7 +178,7 @@ class RunView(msgspec.Struct, frozen=True):
         return self.outcome is not None or bool(self.lost)
 
     @property
-    def ran_out(self) -> bool:
+    def timed_out(self) -> bool:
         """Whether the run is vacuous because its time ran out, with no active manual fault to explain that."""
         is_vacuous = self.outcome is not None and self.outcome.verdict == "VACUOUS"
         if any(fault.step < 0 and not fault.ended_ns for fault in self.faults):
@@ -187,11 +187,11 @@ class RunView(msgspec.Struct, frozen=True):
             is_vacuous
             and self.opened is not None
             and not self.opened.fills_time
-            and self.worked_s >= self.opened.duration_s
+            and self.workload_elapsed_s >= self.opened.duration_s
         )
 
     @property
-    def worked_s(self) -> float:
+    def workload_elapsed_s(self) -> float:
         """The elapsed time of the workload."""
         return max(0, (self.ended_ns or self.now_ns) - self.went_ns) / 1e9 if self.went_ns else 0.0
 
@@ -213,10 +213,10 @@ def windows_of(run: RunView) -> list[tuple[int, int]]:
     return windows
 
 
-def is_open(run: RunView) -> bool:
+def is_window_open(run: RunView) -> bool:
     """Return whether the window is open. Ignore one that just opened: its closing record may not have been read yet."""
     windows = windows_of(run)
-    return bool(windows) and not windows[-1][1] and run.now_ns - windows[-1][0] >= OPEN_LEAST_NS
+    return bool(windows) and not windows[-1][1] and run.now_ns - windows[-1][0] >= WINDOW_OPEN_MIN_NS
 
 
 class WindowPosition(msgspec.Struct, frozen=True):
@@ -243,7 +243,7 @@ def window_position(run: RunView, fault: FaultSeen) -> WindowPosition | None:
     return WindowPosition("inside")
 
 
-def position_to_window(run: RunView, fault: FaultSeen) -> str:
+def describe_window_position(run: RunView, fault: FaultSeen) -> str:
     """Describe `window_position`, such as "38 ms after the window". Return "" if there is none."""
     position = window_position(run, fault)
     if position is None:

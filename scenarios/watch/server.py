@@ -16,16 +16,24 @@ from cluster.core.errors import UsageError
 from cluster.net.attach import AttachServer
 from cluster.net.connection import FramedConnection
 from scenarios.lines import now_ns
-from scenarios.watch.messages import ASKS, NEWS, Answered, Ask, Clock, Judged, Opened
+from scenarios.watch.messages import (
+    RUN_COMMANDS,
+    RUN_UPDATES,
+    Clock,
+    CommandRequest,
+    CommandResponse,
+    RunDescription,
+    RunFinished,
+)
 from scenarios.watch.tail import Tail
 
 SOCKET = "seat.sock"
-SEATS_MAX = 8
+ATTACHED_CLIENTS_MAX = 8
 PERIOD_S = 0.05
 _FINAL_SEND_WITHIN_S = 2.0
 
 
-class Seats(AttachServer["_ClientConnection"]):
+class RunAttachServer(AttachServer["_ClientConnection"]):
     """The clients that watch one run.
 
     Args:
@@ -37,9 +45,14 @@ class Seats(AttachServer["_ClientConnection"]):
     """
 
     def __init__(
-        self, work: Path, records: Path, opened: Opened, obey: Callable[[str], str], stood_ns: Callable[[], int] = int
+        self,
+        work: Path,
+        records: Path,
+        opened: RunDescription,
+        obey: Callable[[str], str],
+        stood_ns: Callable[[], int] = int,
     ) -> None:
-        super().__init__(SEATS_MAX)
+        super().__init__(ATTACHED_CLIENTS_MAX)
         self.path = str(work / SOCKET)
         self._records = records
         self._opened = opened
@@ -69,10 +82,10 @@ class Seats(AttachServer["_ClientConnection"]):
                 for client in self.clients:
                     tasks.create_task(client.send_remaining_records())
 
-    async def end(self, judged: Judged) -> None:
+    async def end(self, judged: RunFinished) -> None:
         """Send the verdict and disconnect every client."""
         for client in self.clients:
-            client.send(NEWS, judged)
+            client.send(RUN_UPDATES, judged)
         await self.disconnect_clients(_FINAL_SEND_WITHIN_S)
 
     # ---- called by connections ----------------------------------------------------------------------------------
@@ -82,19 +95,19 @@ class Seats(AttachServer["_ClientConnection"]):
         if self.full:
             return None
         self.attach(client)
-        client.send(NEWS, self._opened)
+        client.send(RUN_UPDATES, self._opened)
         return Tail(self._records)
 
-    def respond(self, ask: Ask) -> Answered:
+    def respond(self, ask: CommandRequest) -> CommandResponse:
         try:
-            return Answered(ask.request, ok=True, text=self._execute(ask.text))
+            return CommandResponse(ask.request, ok=True, text=self._execute(ask.text))
         except UsageError as error:
-            return Answered(ask.request, ok=False, text=str(error))
+            return CommandResponse(ask.request, ok=False, text=str(error))
 
 
-class _ClientConnection(FramedConnection[Ask]):
-    def __init__(self, server: Seats) -> None:
-        super().__init__(ASKS)
+class _ClientConnection(FramedConnection[CommandRequest]):
+    def __init__(self, server: RunAttachServer) -> None:
+        super().__init__(RUN_COMMANDS)
         self._server = server
         self._tail: Tail | None = None
 
@@ -102,10 +115,10 @@ class _ClientConnection(FramedConnection[Ask]):
         """Send the next batch of records and the time, unless the client is busy. Return whether there were records."""
         if self._tail is None or self.busy:
             return False
-        batches = self._tail.news()
+        batches = self._tail.read_new()
         for batch in batches:
-            self.send(NEWS, batch)
-        self.send(NEWS, Clock(now_ns(), self._tail.behind(), self._server.frozen_ns()))
+            self.send(RUN_UPDATES, batch)
+        self.send(RUN_UPDATES, Clock(now_ns(), self._tail.unread_bytes(), self._server.frozen_ns()))
         return bool(batches)
 
     async def send_remaining_records(self) -> None:
@@ -118,8 +131,8 @@ class _ClientConnection(FramedConnection[Ask]):
         if self._tail is None:
             self.abort()
 
-    def received(self, message: Ask) -> None:
-        self.send(NEWS, self._server.respond(message))
+    def received(self, message: CommandRequest) -> None:
+        self.send(RUN_UPDATES, self._server.respond(message))
         self.send_new_records()  # show the command's effect without waiting for the next poll
 
     def ended(self) -> None:

@@ -33,11 +33,11 @@ class Tail:
         self._root = root
         self._read: dict[str, tuple[int, int]] = {}  # the bytes and lines already returned from each file
 
-    def news(self) -> list[RecordLines]:
+    def read_new(self) -> list[RecordLines]:
         """Return the new lines, as at most one message per file."""
         return [batch for file in self._files() if (batch := self._next(file)) is not None]
 
-    def behind(self) -> int:
+    def unread_bytes(self) -> int:
         """Return the number of bytes that are written but not yet returned."""
         return sum((self._root / file).stat().st_size - self._read.get(file, (0, 0))[0] for file in self._files())
 

@@ -37,7 +37,7 @@ PURE = (
     ),
 )
 # The simulator must also be deterministic for a given seed, but it may read and write files.
-REPEATABLE = (*PURE, "cluster/sim/")
+DETERMINISTIC = (*PURE, "cluster/sim/")
 
 # Files that may create a task outside a TaskGroup, with the reason.
 LOOSE_TASKS: dict[str, str] = {}
@@ -72,7 +72,7 @@ _ORDERING = {"list", "tuple", "iter", "enumerate", "dict", "deque", "zip", "map"
 _SET_METHODS = {"union", "intersection", "difference", "symmetric_difference"}
 
 
-def builtins(source: Source) -> list[Finding]:
+def impure_builtins(source: Source) -> list[Finding]:
     """Find builtins that do I/O or run code, whether they are called or passed as values."""
     return _find_builtins(source, _IMPURE_BUILTINS)
 
@@ -94,7 +94,7 @@ def _find_builtins(source: Source, banned: dict[str, str]) -> list[Finding]:
     return [Finding(source.path, line, f"{name} in pure code: {banned[name]}") for line, name in sorted(found)]
 
 
-def clocks_and_dice(source: Source) -> list[Finding]:
+def clock_and_rng_imports(source: Source) -> list[Finding]:
     """Find imports of clocks and random number generators, including imports inside functions."""
     return [
         Finding(source.path, line, f"import of {name} in pure code: take now and rng as arguments")
@@ -218,7 +218,7 @@ def _is_set(node: ast.expr, known: set[str]) -> bool:
 # ---- checks that are not limited to pure code ----
 
 
-def swallowed(source: Source) -> list[Finding]:
+def swallowed_errors(source: Source) -> list[Finding]:
     """Find handlers that hide errors: a bare `except:`, or a broad handler that does nothing."""
     if not source.mentions("except:", "Exception"):
         return []
@@ -246,7 +246,7 @@ def _is_noop(statement: ast.stmt) -> bool:
     )
 
 
-def unsafe(source: Source) -> list[Finding]:
+def unsafe_execution(source: Source) -> list[Finding]:
     """Find modules and builtins that can execute their input."""
     if not source.mentions(*_UNSAFE_MODULES, "eval(", "exec("):
         return []
@@ -262,7 +262,7 @@ def unsafe(source: Source) -> list[Finding]:
     ]
 
 
-def half_caught(source: Source) -> list[Finding]:
+def incomplete_decode_handlers(source: Source) -> list[Finding]:
     """Find handlers of msgspec's `DecodeError`, which does not cover invalid UTF-8."""
     if not source.mentions("DecodeError"):
         return []
@@ -333,7 +333,7 @@ def vague_names(path: str) -> list[Finding]:
     ]
 
 
-def unopened(source: Source) -> list[Finding]:
+def missing_docstring(source: Source) -> list[Finding]:
     """Find non-empty modules without a docstring."""
     if not source.tree.body or ast.get_docstring(source.tree):
         return []

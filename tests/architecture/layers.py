@@ -17,7 +17,7 @@ from typing import Any
 _MODULE_LIST_KEYS = ("source_modules", "forbidden_modules", "containers")
 
 
-def broken(tree: Path, config: str, scratch: Path) -> str:
+def check_contracts(tree: Path, config: str, scratch: Path) -> str:
     """Check `tree` against `config`, the text of a pyproject.toml. Return the linter's output on failure, else ""."""
     linter = tomllib.loads(config)["tool"]["importlinter"]
     linter["root_packages"] = [name for name in linter["root_packages"] if (tree / name).is_dir()]

@@ -27,8 +27,8 @@ from cluster.sim.repro import REPRO_BYTES_MAX
 from cluster.sim.setup import Setup
 from cluster.telemetry.check_names import DISPLAY_NAMES
 from cluster.text import input_limits as limits
-from scenarios.card.model import Card
-from scenarios.catalog import cards
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load_specs
 from scenarios.lines import LINE_BYTES_MAX
 from tui.cli import input_lines
 from tui.cli import run as command_line
@@ -109,14 +109,14 @@ def _check_names() -> Iterator[str]:
 
 def _incidents() -> Iterator[str]:
     """List each incident's symptom, root cause and fix, in one table per family."""
-    specs = sorted(cards(), key=lambda spec: spec.scenario.n)
+    specs = sorted(load_specs(), key=lambda spec: spec.scenario.n)
     for family, members in groupby(specs, key=lambda spec: spec.scenario.family):
         yield f"\n## {family}\n"
         yield from _table(("#", "Incident", "Symptom", "Root cause", "Fix", "Fixed run"), map(_incident_row, members))
     yield ""
 
 
-def _incident_row(spec: Card) -> tuple[str, ...]:
+def _incident_row(spec: IncidentSpec) -> tuple[str, ...]:
     cause = next(diagnosis.text for diagnosis in spec.drill.diagnosis if diagnosis.right)
     fix = spec.drill.right_actions[0]
     changed = (f"{toggle.name}={toggle.canonical}" for toggle in spec.toggle if toggle.canonical != toggle.broken)
@@ -230,7 +230,7 @@ TABLES: dict[str, Callable[[], Iterable[str]]] = {
 }
 
 
-def filled(page: str) -> str:
+def regenerate(page: str) -> str:
     """Return the page with its generated blocks brought up to date."""
     return _TABLE.sub(lambda found: "\n".join((f"<!-- {found[1]} -->", *TABLES[found[1]](), "<!-- end -->")), page)
 
@@ -238,6 +238,6 @@ def filled(page: str) -> str:
 if __name__ == "__main__":
     for path in sorted(DOCS.glob("*.md")):
         text = path.read_text(encoding="utf-8")
-        if (new := filled(text)) != text:
+        if (new := regenerate(text)) != text:
             path.write_text(new, encoding="utf-8")
             sys.stdout.write(f"{path.name}\n")

@@ -12,7 +12,7 @@ from tests.architecture.source import PRODUCT, sources
 _SUMMARY = re.compile(r'"""(.*?)(?:\n\n|""")', re.DOTALL)
 
 
-def lines(modules: Iterable[tuple[str, str]], words: Iterable[str] = ()) -> Iterator[str]:
+def search_summaries(modules: Iterable[tuple[str, str]], words: Iterable[str] = ()) -> Iterator[str]:
     """Yield `path: summary` for each (path, text) pair, if that line contains all `words`, ignoring case."""
     wanted = [word.lower() for word in words]
     for path, text in modules:
@@ -24,4 +24,4 @@ def lines(modules: Iterable[tuple[str, str]], words: Iterable[str] = ()) -> Iter
 
 if __name__ == "__main__":
     product = ((source.path, source.text) for source in sources(*PRODUCT))
-    sys.stdout.writelines(f"{line}\n" for line in lines(product, sys.argv[1:]))
+    sys.stdout.writelines(f"{line}\n" for line in search_summaries(product, sys.argv[1:]))

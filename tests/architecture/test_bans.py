@@ -12,16 +12,16 @@ from tests.architecture.source import PRODUCT, Source, gc_paused, paths, report,
 EVERYWHERE = (*PRODUCT, "requirements/", "tests/")
 
 RULES = [
-    pytest.param(bans.builtins, bans.PURE, id="builtins"),
-    pytest.param(bans.clocks_and_dice, bans.PURE, id="clocks-and-rng"),
-    pytest.param(bans.hash_values, bans.REPEATABLE, id="hash-values"),
-    pytest.param(bans.set_order, bans.REPEATABLE, id="set-order"),
-    pytest.param(bans.swallowed, EVERYWHERE, id="swallowed-errors"),
-    pytest.param(bans.unsafe, EVERYWHERE, id="pickle-and-eval"),
-    pytest.param(bans.half_caught, PRODUCT, id="undecodable-bytes"),
+    pytest.param(bans.impure_builtins, bans.PURE, id="builtins"),
+    pytest.param(bans.clock_and_rng_imports, bans.PURE, id="clocks-and-rng"),
+    pytest.param(bans.hash_values, bans.DETERMINISTIC, id="hash-values"),
+    pytest.param(bans.set_order, bans.DETERMINISTIC, id="set-order"),
+    pytest.param(bans.swallowed_errors, EVERYWHERE, id="swallowed-errors"),
+    pytest.param(bans.unsafe_execution, EVERYWHERE, id="pickle-and-eval"),
+    pytest.param(bans.incomplete_decode_handlers, PRODUCT, id="undecodable-bytes"),
     pytest.param(bans.loose_tasks, PRODUCT, id="loose-tasks"),
     pytest.param(bans.sleeps, ("tests/",), id="sleeping-tests"),
-    pytest.param(bans.unopened, PRODUCT, id="module-docstrings"),
+    pytest.param(bans.missing_docstring, PRODUCT, id="module-docstrings"),
 ]
 
 
@@ -42,13 +42,13 @@ def test_listed_exceptions_still_exist() -> None:
 
 
 PLANTED = [
-    (bans.builtins, "def step(path): return open(path)"),
-    (bans.builtins, "print('x')"),
-    (bans.builtins, "steps = list(map(input, []))"),
+    (bans.impure_builtins, "def step(path): return open(path)"),
+    (bans.impure_builtins, "print('x')"),
+    (bans.impure_builtins, "steps = list(map(input, []))"),
     (bans.hash_values, "def pick(nodes): return hash(nodes)"),
     (bans.hash_values, "ordered = sorted([], key=id)"),
-    (bans.clocks_and_dice, "import time"),
-    (bans.clocks_and_dice, "def roll():\n    from random import random\n    return random()"),
+    (bans.clock_and_rng_imports, "import time"),
+    (bans.clock_and_rng_imports, "def roll():\n    from random import random\n    return random()"),
     (bans.set_order, "for node in {'n1', 'n2'}: pass"),
     (bans.set_order, "for node in set(nodes): pass"),
     (bans.set_order, "x = [n for n in frozenset(nodes)]"),
@@ -58,14 +58,14 @@ PLANTED = [
     (bans.set_order, "def f(a: set[str]): return ','.join(a)"),
     (bans.set_order, "def f(a: set[str]): return {n: 0 for n in a}"),
     (bans.set_order, "def f(a: set[str]): return next(iter(a))"),
-    (bans.swallowed, "try: f()\nexcept: g()"),
-    (bans.swallowed, "try: f()\nexcept Exception: pass"),
-    (bans.swallowed, "for x in y:\n    try: f()\n    except (ValueError, BaseException): continue"),
-    (bans.half_caught, "try: f()\nexcept msgspec.DecodeError: g()"),
-    (bans.half_caught, "try: f()\nexcept (msgspec.DecodeError, RecursionError): g()"),
-    (bans.unsafe, "import pickle"),
-    (bans.unsafe, "from marshal import loads"),
-    (bans.unsafe, "x = eval('1')"),
+    (bans.swallowed_errors, "try: f()\nexcept: g()"),
+    (bans.swallowed_errors, "try: f()\nexcept Exception: pass"),
+    (bans.swallowed_errors, "for x in y:\n    try: f()\n    except (ValueError, BaseException): continue"),
+    (bans.incomplete_decode_handlers, "try: f()\nexcept msgspec.DecodeError: g()"),
+    (bans.incomplete_decode_handlers, "try: f()\nexcept (msgspec.DecodeError, RecursionError): g()"),
+    (bans.unsafe_execution, "import pickle"),
+    (bans.unsafe_execution, "from marshal import loads"),
+    (bans.unsafe_execution, "x = eval('1')"),
     (bans.loose_tasks, "asyncio.create_task(f())"),
     (bans.loose_tasks, "asyncio.get_running_loop().create_task(f())"),
     (bans.loose_tasks, "self._loop.create_task(f())"),
@@ -73,11 +73,11 @@ PLANTED = [
     (bans.sleeps, "time.sleep(0.1)"),
     (bans.sleeps, "async def t(): await asyncio.sleep(1)"),
     (bans.sleeps, "async def t(pilot): await pilot.pause(0.5)"),
-    (bans.unopened, "import os"),
+    (bans.missing_docstring, "import os"),
 ]
 
 ALLOWED = [
-    (bans.builtins, "def f(reader): return reader.open()"),
+    (bans.impure_builtins, "def f(reader): return reader.open()"),
     (bans.hash_values, "def f(id): return id\nclass Fault:\n    id: str"),
     (bans.set_order, "for node in sorted({'n1', 'n2'}): pass"),
     (
@@ -86,11 +86,11 @@ ALLOWED = [
     ),
     (bans.set_order, "def f(a: set[str]): return sorted(n for n in a)"),
     (bans.set_order, "def f(a: set[str]): return next(iter(a)) if len(a) == 1 else None"),
-    (bans.swallowed, "try: f()\nexcept ConnectionError: pass"),
-    (bans.swallowed, "try: f()\nexcept Exception as error: report(error)"),
+    (bans.swallowed_errors, "try: f()\nexcept ConnectionError: pass"),
+    (bans.swallowed_errors, "try: f()\nexcept Exception as error: report(error)"),
     (bans.loose_tasks, "async def f():\n    async with asyncio.TaskGroup() as tasks: tasks.create_task(g())"),
     (bans.sleeps, "async def t(pilot):\n    await asyncio.sleep(0)\n    await pilot.pause()"),
-    (bans.unopened, ""),
+    (bans.missing_docstring, ""),
 ]
 
 

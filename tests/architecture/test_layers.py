@@ -41,7 +41,7 @@ SKELETON = (
 
 
 def test_checkout_satisfies_import_contracts(tmp_path: Path) -> None:
-    found = layers.broken(CHECKOUT, CONTRACTS, tmp_path)
+    found = layers.check_contracts(CHECKOUT, CONTRACTS, tmp_path)
     assert not found, found
 
 
@@ -92,7 +92,9 @@ def plant(tree: Path, path: str, text: str) -> None:
 
 
 def broken_contracts(tree: Path) -> str:
-    return "\n".join(line for line in layers.broken(tree, CONTRACTS, tree.parent).splitlines() if "BROKEN" in line)
+    return "\n".join(
+        line for line in layers.check_contracts(tree, CONTRACTS, tree.parent).splitlines() if "BROKEN" in line
+    )
 
 
 def test_planted_imports_break_their_contracts(tmp_path: Path) -> None:
@@ -113,7 +115,7 @@ def test_planted_import_alone_breaks_its_contract(tmp_path: Path, path: str, tex
 
 
 def test_skeleton_satisfies_import_contracts(tmp_path: Path) -> None:
-    assert layers.broken(skeleton(tmp_path / "tree"), CONTRACTS, tmp_path) == ""
+    assert layers.check_contracts(skeleton(tmp_path / "tree"), CONTRACTS, tmp_path) == ""
 
 
 def test_direction_contract_covers_all_of_cluster() -> None:

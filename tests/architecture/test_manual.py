@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import cards
-from tests.architecture.manual import DOCS, TABLES, filled, listed_actions, second_key
-from tui.cli import Commands
+from scenarios.catalog import load_specs
+from tests.architecture.manual import DOCS, TABLES, listed_actions, regenerate, second_key
+from tui.cli import LazyCommandGroup
 from tui.modes.registry import load_modes
 
 ROOT = Path(__file__).parents[2]
@@ -45,14 +45,14 @@ def test_links_resolve(page: Path) -> None:
 @every_page
 def test_named_commands_exist(page: Path) -> None:
     named = set(re.findall(r"\./faultline ([a-z]+)", page.read_text(encoding="utf-8"))) - {"test"}
-    assert named <= set(Commands.HELP)
+    assert named <= set(LazyCommandGroup.HELP)
 
 
 @every_page
 def test_generated_tables_are_current(page: Path) -> None:
     """`python -m tests.architecture.manual` regenerates them."""
     text = page.read_text(encoding="utf-8")
-    assert filled(text) == text
+    assert regenerate(text) == text
 
 
 def test_every_generated_table_is_used() -> None:
@@ -68,7 +68,7 @@ def test_readme_links_to_every_page() -> None:
 def test_catalog_lists_every_incident_once_with_no_empty_cell() -> None:
     text = (DOCS / "catalog.md").read_text(encoding="utf-8")
     rows = [line.strip("|").split("|") for line in text.splitlines() if re.match(r"\| \d+ \|", line)]
-    assert sorted(row[1].strip(" `") for row in rows) == sorted(spec.slug for spec in cards())
+    assert sorted(row[1].strip(" `") for row in rows) == sorted(spec.slug for spec in load_specs())
     assert all(cell.strip() for row in rows for cell in row)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.architecture.modules import lines
+from tests.architecture.modules import search_summaries
 
 
 def test_search_matches_all_keywords_in_path_and_summary() -> None:
@@ -11,6 +11,6 @@ def test_search_matches_all_keywords_in_path_and_summary() -> None:
         ("tui/shell/frame_clock.py", '"""Frame scheduling."""'),
     ]
     leases = "cluster/faults/leases.py: Active faults, held as leases."
-    assert list(lines(modules)) == [leases, "tui/shell/frame_clock.py: Frame scheduling."]
-    assert list(lines(modules, ["FAULT", "lease"])) == [leases]
-    assert list(lines(modules, ["invariants"])) == []
+    assert list(search_summaries(modules)) == [leases, "tui/shell/frame_clock.py: Frame scheduling."]
+    assert list(search_summaries(modules, ["FAULT", "lease"])) == [leases]
+    assert list(search_summaries(modules, ["invariants"])) == []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.architecture.source import CHECKOUT, paths, report
-from tests.architecture.words import words
+from tests.architecture.words import find_banned_references
 
 
 def text_of(path: str) -> str:
@@ -15,7 +15,7 @@ def text_of(path: str) -> str:
 
 
 def test_no_file_has_a_banned_reference() -> None:
-    findings = [finding for path in paths() for finding in words(path, text_of(path))]
+    findings = [finding for path in paths() for finding in find_banned_references(path, text_of(path))]
     assert not findings, report(findings)
 
 
@@ -33,13 +33,13 @@ def test_no_file_has_a_banned_reference() -> None:
     ],
 )
 def test_planted_reference_is_found(line: str) -> None:
-    assert len(words("planted.md", f"fine\n{line}\n")) == 1
+    assert len(find_banned_references("planted.md", f"fine\n{line}\n")) == 1
 
 
 @pytest.mark.parametrize("line", ["the net/wo" + "rk/load", "a ro" + "ot/branch", "shared state", "work/s"])
 def test_ordinary_text_is_not_reported(line: str) -> None:
-    assert words("planted.md", line) == []
+    assert find_banned_references("planted.md", line) == []
 
 
 def test_lock_file_may_name_its_registry() -> None:
-    assert words("uv.lock", "https://py" + "pi.org/simple") == []
+    assert find_banned_references("uv.lock", "https://py" + "pi.org/simple") == []

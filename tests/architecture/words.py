@@ -54,7 +54,7 @@ _REGISTRY = re.compile(
 _FRAGMENTS = ("rk/", "ot/", "/opt/", "/sha", "red/", ".md", "seed-", "ers.toml", ".org")
 
 
-def words(path: str, text: str) -> list[Finding]:
+def find_banned_references(path: str, text: str) -> list[Finding]:
     """Find the banned references in a file."""
     lowered = text.lower()
     fragments = [fragment for fragment in _FRAGMENTS if fragment in lowered]

@@ -39,7 +39,7 @@ def env(checkout: Path) -> Environment:
 def fake_installer(monkeypatch: pytest.MonkeyPatch, code: str) -> None:
     """Replace the installers with a Python that runs `code`. Its last argument is the requirements file."""
     fake = Installer("fake", (sys.executable, "-c", code), os.environ)
-    monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter([fake]))
+    monkeypatch.setattr(bootstrap, "find_installers", lambda _python, _folder: iter([fake]))
 
 
 def run(env: Environment) -> int:
@@ -61,7 +61,7 @@ def test_build_precompiles_bytecode(env: Environment, checkout: Path, monkeypatc
     for module in ("cluster/core.py", "tui/theirs.py"):
         (checkout / module).parent.mkdir()
         (checkout / module).write_text("")
-    monkeypatch.setattr(bootstrap, "STARTED", ("used",))
+    monkeypatch.setattr(bootstrap, "STARTUP_MODULES", ("used",))
     fake_installer(monkeypatch, f"open({str(checkout / 'used.py')!r}, 'w')")
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     assert run(env) == 0
@@ -139,7 +139,7 @@ def test_falls_back_to_second_installer(env: Environment, monkeypatch: pytest.Mo
         Installer(name, (sys.executable, "-c", code), os.environ)
         for name, code in (("one", "raise SystemExit(1)"), ("two", ""))
     ]
-    monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter(two))
+    monkeypatch.setattr(bootstrap, "find_installers", lambda _python, _folder: iter(two))
     assert run(env) == 0
 
 
@@ -217,7 +217,7 @@ def without_wheel(env: Environment, monkeypatch: pytest.MonkeyPatch, tmp_path: P
         fake = Installer(
             "fake", (sys.executable, "-c", PARTIAL_INSTALLER, missing, str(tmp_path / "installed")), os.environ
         )
-        monkeypatch.setattr(bootstrap, "installers", lambda _python, _folder: iter([fake]))
+        monkeypatch.setattr(bootstrap, "find_installers", lambda _python, _folder: iter([fake]))
         return tmp_path / "installed"
 
     return install_without
@@ -268,9 +268,11 @@ def test_concurrent_start_waits_and_reuses_the_build(env: Environment, monkeypat
     env.requirements.write_text("# another\n")
     fake_installer(monkeypatch, "raise SystemExit(1)")
     waits = threading.Event()
-    monkeypatch.setattr(bootstrap, "say", lambda line: waits.set() if "waiting for another process" in line else None)
+    monkeypatch.setattr(
+        bootstrap, "log_status", lambda line: waits.set() if "waiting for another process" in line else None
+    )
     codes: list[int] = []
-    with bootstrap.exclusive(env):
+    with bootstrap.build_lock(env):
         second = threading.Thread(target=lambda: codes.append(run(env)))
         second.start()
         assert waits.wait(10)
@@ -281,7 +283,7 @@ def test_concurrent_start_waits_and_reuses_the_build(env: Environment, monkeypat
 
 def test_orphaned_installer_keeps_the_lock(env: Environment) -> None:
     reading, writing = os.pipe()
-    with bootstrap.exclusive(env) as lock:
+    with bootstrap.build_lock(env) as lock:
         orphan = subprocess.Popen(
             [sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=reading, pass_fds=[lock]
         )

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from requirements import installers
-from requirements.locked import Trouble
+from requirements.locked import BootstrapError
 
 VENV = Path("/somewhere/venv")
 WHEEL = b"a wheel"
@@ -45,9 +45,9 @@ def test_uv_settings_take_precedence() -> None:
 
 
 def test_every_installer_checks_hashes_and_builds_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(installers, "runs", lambda _command: True)
+    monkeypatch.setattr(installers, "command_succeeds", lambda _command: True)
     monkeypatch.setattr(installers, "pip_settings", lambda _pip: {})
-    for installer in installers.installers(VENV / "bin/python", VENV):
+    for installer in installers.find_installers(VENV / "bin/python", VENV):
         assert {"--require-hashes", "--only-binary"} <= set(installer.command)
 
 
@@ -108,7 +108,7 @@ def test_pip_command_falls_back_to_ensurepip_then_download(
     monkeypatch: pytest.MonkeyPatch, working: list[str], chosen: list[str]
 ) -> None:
     monkeypatch.setattr(
-        installers, "runs", lambda command: any(words in " ".join(map(str, command)) for words in working)
+        installers, "command_succeeds", lambda command: any(words in " ".join(map(str, command)) for words in working)
     )
     monkeypatch.setattr(installers, "fetch_pip", lambda folder: folder / "wheel")
     assert installers.pip_command(VENV / "bin/python", VENV) == [part.format(venv=VENV) for part in chosen]
@@ -187,7 +187,7 @@ def test_pip_wheel_is_downloaded_and_verified(checkout: Path, registry: str) -> 
 
 def test_wheel_with_wrong_hash_is_rejected(checkout: Path, registry: str) -> None:
     lock_pip(checkout, f"{registry}/files/{WHEEL_NAME}", b"another wheel")
-    with pytest.raises(Trouble, match="locked hash"):
+    with pytest.raises(BootstrapError, match="locked hash"):
         installers.fetch_pip(checkout)
     assert not (checkout / WHEEL_NAME).exists()
 
@@ -202,5 +202,5 @@ def test_configured_index_is_tried_first(
 
 def test_failed_pip_download_suggests_a_system_package(checkout: Path, unreachable: str) -> None:
     lock_pip(checkout, f"{unreachable}/{WHEEL_NAME}", WHEEL)
-    with pytest.raises(Trouble, match=r"has no pip, and downloading it failed.*apt-get install python3-venv"):
+    with pytest.raises(BootstrapError, match=r"has no pip, and downloading it failed.*apt-get install python3-venv"):
         installers.fetch_pip(checkout)

@@ -17,7 +17,7 @@ from pathlib import Path
 from cluster.processes import rundir
 from cluster.session.live import LiveSession
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import DEADLINE_S, Listener, Watched, children_of, parent_of, state_of
+from tests.cluster.supervisor.labs import DEADLINE_S, Listener, ProcessWatcher, children_of, parent_of, state_of
 
 ROOT = Path(__file__).resolve().parents[2]
 FAULT_SCRIPT = "at 0 cut leader | rest\nat 0 pause n2 60s\n"
@@ -62,7 +62,7 @@ class HeadlessRun:
         self.supervisor = parent_of(self.zygote)
         assert parent_of(self.supervisor) == self.pid
         assert state_of(view.nodes["n2"].pid) == "T"
-        self.family = Watched([self.pid, self.supervisor, self.zygote, *children_of(self.zygote)])
+        self.family = ProcessWatcher([self.pid, self.supervisor, self.zygote, *children_of(self.zygote)])
         return view
 
     async def assert_no_leftovers(self, within_s: float = DEADLINE_S) -> float:
@@ -82,7 +82,7 @@ async def wait_for_run_dir(base: Path) -> Path:
     """Wait until a starting lab accepts clients, and return its run directory."""
     async with asyncio.timeout(DEADLINE_S):
         while True:
-            found = [path for path in rundir.living(base) if _listens(path)]
+            found = [path for path in rundir.running_in(base) if _listens(path)]
             if found:
                 return found[0]
             await asyncio.sleep(0.01)

@@ -13,13 +13,13 @@ from typing import Any
 
 import msgspec
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.node import process
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from tui.cli import headless
 from tui.cli import run as command_line
-from tui.cli.script_player import Steps, play
+from tui.cli.script_player import Steps, run_script
 
 _open = LiveSession.open
 
@@ -31,7 +31,7 @@ def fragile(spec: bytes) -> None:
 
 
 def _break() -> None:
-    raise LawBroken("terms never fall", "from 7 to 3")
+    raise InvariantViolation("terms never fall", "from 7 to 3")
 
 
 async def _open_fragile(spec: LabSpec) -> LiveSession:
@@ -42,10 +42,10 @@ async def _hold(submit: Any, steps: Steps, zero_s: float) -> None:
     sys.stdout.write("held\n")
     sys.stdout.flush()
     await asyncio.to_thread(sys.stdin.readline)
-    await play(submit, steps, asyncio.get_running_loop().time())
+    await run_script(submit, steps, asyncio.get_running_loop().time())
 
 
 if __name__ == "__main__":
-    headless.play = _hold  # type: ignore[attr-defined]
+    headless.run_script = _hold  # type: ignore[attr-defined]
     headless.LiveSession.open = _open_fragile  # type: ignore[method-assign, assignment]
     sys.exit(command_line(["live", "--headless", "--json", "--for", "100ms", *sys.argv[1:]]))

@@ -14,7 +14,7 @@ import pytest
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.net import wire
 from cluster.processes import rundir
-from cluster.telemetry.control import Ask, Hello
+from cluster.telemetry.control import Hello, SubmitCommand
 from cluster.telemetry.events import NodeComplaint, ProcessChanged
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener
@@ -38,7 +38,7 @@ OPENINGS = {
     "deep nesting": (2_000).to_bytes(4, "big") + b"\x91" * 2_000,
     "wrong proof": wire.HANDSHAKE.encode(wire.prove(b"no secret of yours", b"n" * 16, "peer", "n2", 1)),
     "wrong name": wire.CONTROL.encode(Hello("node", "n9", 1)),
-    "order before a name": wire.CONTROL.encode(Ask(1, "crash all")),
+    "order before a name": wire.CONTROL.encode(SubmitCommand(1, "crash all")),
     "half a header": b"\x00\x00",
     "half a frame": b"\x00\x00\x00\x40" + b"x" * 10,
     "silence": b"",
@@ -177,7 +177,7 @@ async def test_protocol_violation_disconnects_only_that_client(labs: Labs) -> No
     greeting = wire.CONTROL.encode(Hello("seat", "guest"))
     for nonsense in (
         wire.CONTROL.encode(Hello("seat", "again")),
-        wire.CONTROL.encode(Ask(1, "x" * 100_000)),
+        wire.CONTROL.encode(SubmitCommand(1, "x" * 100_000)),
         b"\x00\x00\x00\x04\xc1\xc1\xc1\xc1",
         b"\xff\xff\xff\xff",
         (FRAME_BYTES_MAX - 1).to_bytes(4, "big") + bytes(100_000),
@@ -191,7 +191,7 @@ async def test_command_flood_disconnects_the_client(labs: Labs) -> None:
     lab = await labs.open()
     leader, memory = leader_of(lab.view), _memory(lab)
     path = str(lab.session.run_dir / rundir.SOCKET_NAME)
-    flood = b"".join(wire.CONTROL.encode(Ask(number, "undo")) for number in range(10_000))
+    flood = b"".join(wire.CONTROL.encode(SubmitCommand(number, "undo")) for number in range(10_000))
     await _expect_disconnect(
         lambda: asyncio.open_unix_connection(path), wire.CONTROL.encode(Hello("seat", "flood")) + flood
     )

@@ -47,7 +47,7 @@ def _compiled(place: Path) -> Path:
 
 
 def faultline(place: Path | str, *args: str, cwd: Path = native.ROOT) -> subprocess.CompletedProcess[str]:
-    environ = {**os.environ, native.SWITCH: str(place), "PYTHONPATH": str(native.ROOT)}
+    environ = {**os.environ, native.ENV_VAR: str(place), "PYTHONPATH": str(native.ROOT)}
     return subprocess.run(
         [sys.executable, "-P", "-m", "tui", *args], env=environ, cwd=cwd, capture_output=True, text=True, check=False
     )
@@ -86,7 +86,7 @@ def test_live_cluster_runs_compiled(place: Path, tmp_path: Path) -> None:
 
 def test_core_and_checker_tests_pass_compiled(place: Path) -> None:
     """Tests that patch module internals skip themselves. Injected-bug tests are excluded: they test the other tests."""
-    environ = {**os.environ, native.SWITCH: str(place), "PYTHONPATH": str(native.ROOT)}
+    environ = {**os.environ, native.ENV_VAR: str(place), "PYTHONPATH": str(native.ROOT)}
     command = [sys.executable, "-P", "-m", "pytest", "-q", "-p", "no:cacheprovider"]
     command += ["tests/cluster/core", "tests/cluster/check"]
     command += ["-k", "not each_injected_bug"]

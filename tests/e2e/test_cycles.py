@@ -8,7 +8,7 @@ import time
 import pytest
 
 from cluster.telemetry.control import LabSpec
-from tests.cluster.supervisor.labs import Labs, Watched, children_of, parent_of
+from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
 from tests.e2e.fronts import sockets_of
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow]
@@ -19,7 +19,7 @@ CYCLES = 200
 async def _cycle(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3))
     zygote = parent_of(lab.node_pids[0])
-    family = Watched([lab.session.supervisor_pid or 0, zygote, *children_of(zygote)])
+    family = ProcessWatcher([lab.session.supervisor_pid or 0, zygote, *children_of(zygote)])
     await lab.session.close()
     await lab.over()
     assert lab.view.clean

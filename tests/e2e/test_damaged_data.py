@@ -9,7 +9,7 @@ import pytest
 
 from cluster.storage import segment_files, wal
 from tests.cluster.node import disks
-from tests.cluster.node.disks import records_of, zero_from
+from tests.cluster.node.disks import record_offsets, zero_from
 from tests.e2e.fronts import faultline
 
 pytestmark = [pytest.mark.processes]
@@ -31,7 +31,7 @@ def live(runtime: Path, data: Path, *more: str, stdin: bytes = b"") -> tuple[int
 
 
 def logs(data: Path) -> list[Path]:
-    return [segment_files.segments_in(data / node)[-1] for node in ("n1", "n2", "n3")]
+    return [segment_files.list_segments(data / node)[-1] for node in ("n1", "n2", "n3")]
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_damaged_option_starts_from_the_readable_prefix(data: Path, runtime: Pat
 def test_entries_lost_by_a_majority_are_a_violation(data: Path, runtime: Path) -> None:
     """Two of three logs lose their last records but keep their file size, which no node can detect by itself."""
     for path in logs(data)[:2]:
-        zero_from(path, records_of(path)[42])  # the forty-first entry: each term has a record of its own
+        zero_from(path, record_offsets(path)[42])  # the forty-first entry: each term has a record of its own
     code, report, _ = live(runtime, data)
     assert code == 1
     (violation,) = report["invariants"]["violations"]
@@ -76,7 +76,7 @@ def test_loss_of_the_last_write_of_an_idle_cluster_is_detected(data: Path, runti
     assert (report["refused"], report["invariants"]["violations"]) == ([], []), errors
     for path in logs(data)[:2]:
         written = path.read_bytes()
-        zero_from(path, [at for at in records_of(path) if written[at + 4] == wal.Kind.ENTRIES][-1])
+        zero_from(path, [at for at in record_offsets(path) if written[at + 4] == wal.Kind.ENTRIES][-1])
     code, report, _ = live(runtime, data)
     assert (code, len(report["invariants"]["violations"])) == (1, 1)
 

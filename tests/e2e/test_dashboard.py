@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import Watched, children_of, parent_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
 from tests.marks import exhaustive_except
 
@@ -130,7 +130,7 @@ def test_killed_supervisor_is_reported_once_and_terminal_is_restored(terminal: O
     t.until(*HEALTHY)
     supervisor = t.supervisor()
     (zygote,) = children_of(supervisor)
-    family = Watched([supervisor, zygote, *children_of(zygote)])
+    family = ProcessWatcher([supervisor, zygote, *children_of(zygote)])
     os.kill(supervisor, signal.SIGKILL)
     t.until("STOPPED", "the supervisor terminated")
     t.press("q")
@@ -159,7 +159,7 @@ def test_closed_terminal_stops_the_lab(terminal: OpenTerminal, how: str) -> None
     t.until(r"3/3 QUORUM \[[●★]+\]")
     supervisor = t.supervisor()
     (zygote,) = children_of(supervisor)
-    family = Watched([parent_of(supervisor), supervisor, zygote, *children_of(zygote)])
+    family = ProcessWatcher([parent_of(supervisor), supervisor, zygote, *children_of(zygote)])
     t.hang_up()
     assert family.still_there() == []
 

@@ -12,16 +12,16 @@ import pytest
 from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 from cluster.session.journal import Journal
 from scenarios.catalog import load
-from scenarios.verdict.judging import judge, seal
+from scenarios.verdict.judging import judge, write_verdict
 from tests.cluster.telemetry.happened import opened
 from tests.e2e.fronts import environment
 from tests.e2e.hand_made_runs import DOUBLE_CHARGES
 from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import stale_lock_run
-from tui.cli import Commands
+from tui.cli import LazyCommandGroup
 
 pytestmark = [
     pytest.mark.processes,
@@ -83,11 +83,11 @@ def here(runtime: Path) -> Path:
         '{"type": "ok", "process": 1, "f": "read", "value": 2}\n'
     )
     made = stale_lock_run(runtime / "run", DOUBLE_CHARGES)
-    seal(made, judge(load("stale-lock-holder"), made, 1.0))
+    write_verdict(made, judge(load("stale-lock-holder"), made, 1.0))
     journal = Journal(str(runtime / "whole.flt"), print)
     journal.write(opened())
     journal.close()
-    log = Segments(runtime / "n3")
+    log = SegmentedLog(runtime / "n3")
     log.append(
         [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
     )
@@ -110,16 +110,16 @@ def run_with_full_stream(here: Path, name: str, *, full: str) -> tuple[int, str]
 
 
 def test_every_command_has_a_case() -> None:
-    assert CASES.keys() == set(Commands.HELP)
+    assert CASES.keys() == set(LazyCommandGroup.HELP)
 
 
-@pytest.mark.parametrize("name", exhaustive_except(Commands.HELP, ["check", "drill"]))
+@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["check", "drill"]))
 def test_full_stderr_does_not_change_the_exit_code(here: Path, name: str) -> None:
     code, output = run_with_full_stream(here, name, full="stderr")
     assert (code, bool(output)) == (CASES[name].code, CASES[name].has_output)
 
 
-@pytest.mark.parametrize("name", exhaustive_except(Commands.HELP, ["run", "drill"]))
+@pytest.mark.parametrize("name", exhaustive_except(LazyCommandGroup.HELP, ["run", "drill"]))
 def test_full_stdout_is_reported_with_the_original_exit_code(here: Path, name: str) -> None:
     case = CASES[name]
     code, output = run_with_full_stream(here, name, full="stdout")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import Watched, children_of, parent_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.e2e.terminal import Terminal
 
 pytestmark = [
@@ -92,7 +92,7 @@ def test_quitting_mid_run_leaves_no_processes(terminal: OpenTerminal, runtime: P
     forked = [pid for pid in _descendants(t) if _belongs_to_run(pid)]
     (runner,) = [pid for pid in forked if parent_of(pid) not in forked]
     assert len(forked) > 5
-    with closing(Watched([runner, *forked])) as family:
+    with closing(ProcessWatcher([runner, *forked])) as family:
         t.press("q", "q")
         assert "Traceback" not in t.wait_for_exit()
         assert family.still_there() == []

@@ -17,7 +17,7 @@ from cluster.session.live import LiveSession, LostSupervisor
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, Watched, children_of, parent_of
+from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of
 
 pytestmark = pytest.mark.processes
 
@@ -80,7 +80,7 @@ async def kill_all(lab: Listener) -> None:
     supervisor, zygote = lab.session.supervisor_pid, parent_of(lab.node_pids[0])
     assert supervisor is not None
     family = [*children_of(zygote), zygote, supervisor]
-    watched = Watched(family)
+    watched = ProcessWatcher(family)
     for pid in family:
         with suppress(ProcessLookupError):  # already reaped by the zygote
             os.kill(pid, signal.SIGKILL)

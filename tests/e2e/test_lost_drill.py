@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.supervisor.labs import Watched, children_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of
 from tests.e2e.terminal import Terminal
 
 pytestmark = [
@@ -36,7 +36,7 @@ def test_drill_resumes_in_another_terminal(how: str, runtime: Path) -> None:
         lines = ["--lines"] * (how != "desk")
         lost.start("drill", "stale-lock-holder", "--seed", "7", "--scale", "0.3", *lines, **state)
         lost.until("batch 1: clean" if lines else r"batch 2\b", *([] if lines else ["✓"]))
-        with closing(Watched(descendants(lost.shell))) as family:
+        with closing(ProcessWatcher(descendants(lost.shell))) as family:
             lost.hang_up()
             assert family.still_there() == []
     with closing(Terminal(places[1], 120, 36)) as found:

@@ -25,7 +25,7 @@ from tests.bootstrap.test_locks import CHECKOUT, PROJECT
 from tests.cluster.backends.etcd.real import needs_etcd
 from tests.cluster.sweep.test_dask_engine import Farm
 from tests.e2e.terminal import Terminal
-from tui.cli import Commands
+from tui.cli import LazyCommandGroup
 
 pytestmark = [pytest.mark.slow, pytest.mark.processes, pytest.mark.timeout(1_200)]
 
@@ -123,7 +123,7 @@ def test_wheel_has_type_markers_and_every_file_of_the_packages(wheel):
 
 
 def test_every_command_prints_its_help(base):
-    commands = list(command_lines(Commands()))
+    commands = list(command_lines(LazyCommandGroup()))
     assert {("live",), ("bench", "raft")} <= set(commands)
     for words in commands:
         assert base.run(base.script, *words, "--help").startswith(" ".join(("Usage: faultline", *words)))

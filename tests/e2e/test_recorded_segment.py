@@ -39,14 +39,14 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> bytes:
 
 
 def _written(segment: bytes) -> bytes:
-    return segment[: wal.Replay().segment(segment, "wal", last=True)]
+    return segment[: wal.Replay().apply_segment(segment, "wal", last=True)]
 
 
 def read(segment: bytes) -> Found:
     """Replay a segment and return the recovered state, or the offset at which it is rejected."""
     replay = wal.Replay()
     try:
-        replay.segment(segment, "wal", last=True)
+        replay.apply_segment(segment, "wal", last=True)
     except CorruptLog as corrupt:
         return ("refused", corrupt.offset)
     return (replay.hard, replay.first_index, replay.base_term, *replay.entries)

@@ -34,7 +34,7 @@ class FrameRecorder(Terminal):
         command = [sys.executable, "-P", "-m", "tui", "replay", str(DRILL)]
         super().__init__(command, environment(place, TERM="xterm-256color", HOME=str(place)), columns, lines)
 
-    def look(self) -> Screen:
+    def current_screen(self) -> Screen:
         unread, self._unread = self._unread, []
         for data in unread:
             text = self._decoder.decode(data)

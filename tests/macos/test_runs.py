@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from cluster.session.live import LiveSession
-from scenarios.catalog import cards
+from scenarios.catalog import load_specs
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, children_of
 from tests.e2e import fronts, test_lost_drill
 from tests.marks import exhaustive_except
@@ -31,7 +31,7 @@ EACH_CARD = [
     pytest.param(
         card, id=card.slug, marks=pytest.mark.exhaustive if card.slug == PAUSING_INCIDENT else pytest.mark.slow
     )
-    for card in cards()
+    for card in load_specs()
 ]
 
 

@@ -12,7 +12,7 @@ from scenarios.verdict.judging import last_runs
 from tests.released.samples import FIRST, SECOND, copied, unpacked
 from tui.cli import run
 from tui.cli.places import drills_home
-from tui.cli.replay import opened
+from tui.cli.replay import open_playback
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
 
@@ -58,7 +58,7 @@ def test_jepsen_history_is_not_linearizable(name, tmp_path, run_json):
 )
 def test_recording_opens_whole_and_is_exported(sample, events, tmp_path, capsys):
     file = copied(sample, tmp_path)
-    playback = opened(file)
+    playback = open_playback(file)
     playback.recording.close()
     assert playback.note == ""
     assert playback.initial.nodes.keys() == {"n1", "n2", "n3"}
@@ -149,7 +149,7 @@ def test_saved_drill_is_listed_with_its_score(sample, violations, tmp_path, monk
 
 def test_measured_effects_are_read(tmp_path):
     copied(SECOND / "effects-1.json", tmp_path / "double-refund.json")
-    found = effects.known(tmp_path, "double-refund")
+    found = effects.load_effects(tmp_path, "double-refund")
     assert found.here
     assert len(found.alone) == 6
     assert found.cure == ("idempotency=on", "key=saga+step+kind", "store=same_txn")

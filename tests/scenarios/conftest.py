@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.processes import ports
 from tests.scenarios.real_runs import RealRuns
 
@@ -29,10 +29,10 @@ def server(tmp_path: Path) -> Iterator[embedded.Server]:
 
 
 @pytest.fixture
-async def port(server: embedded.Server) -> AsyncIterator[RedisPort]:
+async def port(server: embedded.Server) -> AsyncIterator[RedisClient]:
     async with asyncio.timeout(20):
-        await embedded.answers(server)
-    port = RedisPort(server.url)
+        await embedded.wait_for_server(server)
+    port = RedisClient(server.url)
     yield port
     await port.close()
 

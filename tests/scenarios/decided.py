@@ -10,7 +10,7 @@ from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
 
 
-async def decided(
+async def run_with_answer(
     runs: RealRuns, options: RunOptions, answer: str = "", stands_s: float = 0.0, slug: str = "stale-lock-holder"
 ) -> RunView:
     """Answer each prompt after the run has been frozen for `stands_s`, and return the finished run."""
@@ -18,10 +18,10 @@ async def decided(
     with runs.place(slug):
         session = await RunSession.open(RunRequest(slug, options, str(runs.runs)))
         try:
-            async for batch in session.news():
+            async for batch in session.updates():
                 run = fold_all(run, batch)
                 if run.asks and told == len(run.answers) and run.stood_ns >= stands_s * 1e9:
-                    session.ask(answer)
+                    session.submit(answer)
                     told += 1
         finally:
             await session.close()

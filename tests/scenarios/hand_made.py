@@ -16,7 +16,7 @@ Lines = list[dict[str, Any]]
 
 def run_dir(root: Path, slug: str, variant: str, changed: dict[str, str], workload: Lines, **records: Lines) -> Path:
     """Write a run directory. The keys of `records` are `faults`, `supervisor`, `history_NAME` or `ledger_NAME`."""
-    toggles = load(slug).card.toggles(variant) | changed
+    toggles = load(slug).card.variant_settings(variant) | changed
     root.mkdir(parents=True, exist_ok=True)
     params = {"slug": slug, "variant": variant, "toggles": toggles, "seed": 1, "scale": 1.0}
     (root / "params.json").write_bytes(msgspec.json.encode(params))

@@ -10,7 +10,7 @@ from typing import Any
 from scenarios.kit.history import History
 
 
-class Lived:
+class FakeProcess:
     """A fake process. It calls `hit` with the name of each failpoint, and records trace events in `traced`."""
 
     def __init__(
@@ -36,13 +36,13 @@ class Lived:
     async def failpoint(self, name: str, **_fields: Any) -> None:
         await asyncio.sleep(0)  # yield to other tasks, like a real process
         if name == self.dies_at:
-            raise Died
+            raise SimulatedCrash
 
     def socket_of(self, process: str) -> str:
         return str(self.work / f"{process}.sock")
 
 
-class Died(Exception):
+class SimulatedCrash(Exception):
     """Simulates SIGKILL: nothing runs after the line that raises it."""
 
 

@@ -1,12 +1,12 @@
 """An in-process `Kv` on the real state machine, with one member, no log and no network.
 
-The next `lost_answers` writes take effect but raise `Undecided`.
+The next `lost_answers` writes take effect but raise `OutcomeUnknown`.
 """
 
 from __future__ import annotations
 
-from cluster.backends.etcd.port import Deleted, Page, Txned, Wrote
-from cluster.core.errors import Undecided
+from cluster.backends.etcd.port import Deleted, Page, PutResult, TxnResult
+from cluster.core.errors import OutcomeUnknown
 from cluster.core.kv import span
 from cluster.core.kv.ops import (
     Branch,
@@ -50,10 +50,10 @@ class MemoryKv:
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
-    ) -> Txned:
+    ) -> TxnResult:
         body = self._write(Txn(compares, then, otherwise)).body
         assert isinstance(body, Branch)
-        return Txned(body.succeeded, tuple(_step(reply) for reply in body.replies))
+        return TxnResult(body.succeeded, tuple(_step(reply) for reply in body.replies))
 
     async def grant(self, ttl_ms: float) -> int:
         raise NotImplementedError
@@ -71,9 +71,9 @@ class MemoryKv:
         assert reply.outcome == "ok", reply.error
         if self.lost_answers:
             self.lost_answers -= 1
-            raise Undecided("the answer was lost")
+            raise OutcomeUnknown("the answer was lost")
         return reply
 
 
-def _step(reply: Reply) -> Wrote | Deleted | Page:
-    return reply.body if isinstance(reply.body, Deleted | Page) else Wrote(reply.revision)
+def _step(reply: Reply) -> PutResult | Deleted | Page:
+    return reply.body if isinstance(reply.body, Deleted | Page) else PutResult(reply.revision)

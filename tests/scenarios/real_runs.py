@@ -20,7 +20,7 @@ import msgspec
 from scenarios.catalog import load
 from scenarios.model import Metamorphic
 from scenarios.records.outcome import Outcome
-from scenarios.verdict.report import case, pair
+from scenarios.verdict.report import check_case, compare_pair
 from tests.scenarios.faultline_runs import faultline
 
 SEED = 5
@@ -61,12 +61,14 @@ class RealRuns:
 
     def pair(self, slug: str) -> Any:
         """Return both variants, in the format of `faultline pair`."""
-        return msgspec.to_builtins(pair(load(slug).card, self.outcome(slug, "broken"), self.outcome(slug, "canonical")))
+        return msgspec.to_builtins(
+            compare_pair(load(slug).card, self.outcome(slug, "broken"), self.outcome(slug, "canonical"))
+        )
 
     def cases(self, slug: str) -> dict[str, Any]:
         """Return all metamorphic cases by name, in the format of `faultline meta`."""
         return {
-            wanted.name: msgspec.to_builtins(case(wanted, self.case(slug, wanted)))
+            wanted.name: msgspec.to_builtins(check_case(wanted, self.case(slug, wanted)))
             for wanted in load(slug).play.METAMORPHIC
         }
 

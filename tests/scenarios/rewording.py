@@ -8,8 +8,8 @@ import tomllib
 from functools import cache
 from zlib import crc32
 
-from scenarios.card.model import read_card
-from scenarios.catalog import beside
+from scenarios.card.model import parse_spec
+from scenarios.catalog import incident_file
 
 # Keys of an incident spec that hold text for people, or that refer to such text elsewhere in the spec.
 SPEC_PROSE = {
@@ -75,12 +75,12 @@ def reword(document, keys, change=scramble, key="", parent=""):
 
 def spec_of(slug):
     """Return a shipped incident spec as a decoded document."""
-    return tomllib.loads(beside(slug, "incident.toml").read_text())
+    return tomllib.loads(incident_file(slug, "incident.toml").read_text())
 
 
 def card_from(spec):
     """Write a decoded spec as TOML and load it with the product's reader."""
-    return read_card("\n".join(f"{key} = {_toml(value)}" for key, value in spec.items()), "incident.toml")
+    return parse_spec("\n".join(f"{key} = {_toml(value)}" for key, value in spec.items()), "incident.toml")
 
 
 @cache

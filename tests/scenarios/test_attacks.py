@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from tests.cluster.supervisor.labs import Watched, children_of, zygote_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
@@ -34,7 +34,7 @@ class Run:
         self.zygote = zygote_of(process.pid)
         self.below = children_of(self.zygote)
         (self.work,) = (base / f"faultline-{os.getuid()}-incidents").iterdir()
-        self._family = Watched([*children_of(self.pid), *self.below])
+        self._family = ProcessWatcher([*children_of(self.pid), *self.below])
 
     def next(self) -> Run:
         """Wait until w1 is paused in the second run of a pair, and return that run."""

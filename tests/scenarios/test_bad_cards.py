@@ -68,7 +68,7 @@ def test_spec_is_the_same_in_any_file_encoding(saved: Callable[[str], bytes], fo
 def test_list_shows_the_other_incidents_and_one_error_line(
     text: bytes, said: str, folder: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    built = len(catalog.cards())
+    built = len(catalog.load_specs())
     (folder / SPOILT).write_bytes(text)
     assert run(["incidents", "--runs", str(tmp_path / "runs")]) == USAGE
     out, err = capsys.readouterr()
@@ -118,7 +118,7 @@ def test_many_spec_errors_take_one_line_of_the_list(folder: Path) -> None:
     line = text.count("\n", 0, text.index("duration_s = ")) + 1
     assert re.fullmatch(rf"scenarios/{SPOILT}:{line}: scenario.duration_s: [^\n]+ \(and \d more\)", entry.wrong)
     with pytest.raises(UsageError, match="duration_s"):
-        catalog.cards()
+        catalog.load_specs()
 
 
 @pytest.mark.parametrize(

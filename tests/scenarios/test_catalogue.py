@@ -9,12 +9,12 @@ import sys
 
 import pytest
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load, load_specs
 from scenarios.seed_rows import rows
 
 ROWS = {row.slug: row for row in rows()}
-each_card = pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
+each_card = pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 
 
 def test_the_report_has_its_24_rows_in_order() -> None:
@@ -23,26 +23,26 @@ def test_the_report_has_its_24_rows_in_order() -> None:
 
 
 @each_card
-def test_spec_quotes_its_report_row_verbatim(card: Card) -> None:
+def test_spec_quotes_its_report_row_verbatim(card: IncidentSpec) -> None:
     row = ROWS[card.slug]
     assert card.seed == row.seed
     assert (card.scenario.n, card.scenario.family, card.scenario.mechanism) == (row.n, row.family, row.mechanism)
 
 
 @each_card
-def test_every_report_pattern_has_a_setting(card: Card) -> None:
+def test_every_report_pattern_has_a_setting(card: IncidentSpec) -> None:
     assert {text for toggle in card.toggle for text in toggle.patterns} == set(card.seed.patterns)
 
 
 @each_card
-def test_fault_reason_is_self_contained(card: Card) -> None:
+def test_fault_reason_is_self_contained(card: IncidentSpec) -> None:
     """A manual run shows the reason in its prompt, one fault at a time."""
     leaning = [step.why for step in card.fault if re.match(r"(and|too|again|the same|once more)\b", step.why)]
     assert not leaning
 
 
 @each_card
-def test_rule_descriptions_match_rules_of_the_oracle(card: Card) -> None:
+def test_rule_descriptions_match_rules_of_the_oracle(card: IncidentSpec) -> None:
     judge = inspect.getsource(load(card.slug).oracle)
     assert [rule for rule in card.view.rules if f'"{rule}"' not in judge] == []
 
@@ -52,33 +52,36 @@ def is_alternative(cure):
     return cure.startswith("Or: ")
 
 
-def _turned(card: Card) -> set[str]:
+def _turned(card: IncidentSpec) -> set[str]:
     """Return the fixes that the fixed variant enables."""
     return {text for toggle in card.toggle for text in toggle.cures if toggle.canonical != toggle.broken}
 
 
 @each_card
-def test_every_report_fix_is_enabled_by_the_fixed_variant(card: Card) -> None:
+def test_every_report_fix_is_enabled_by_the_fixed_variant(card: IncidentSpec) -> None:
     assert {cure for cure in card.seed.canonical if not is_alternative(cure)} <= _turned(card)
 
 
 @each_card
-def test_every_alternative_fix_has_a_setting_and_a_passing_case(card: Card) -> None:
+def test_every_alternative_fix_has_a_setting_and_a_passing_case(card: IncidentSpec) -> None:
     passing = [case for case in load(card.slug).play.METAMORPHIC if case.expect == "PASS" and case.base == "broken"]
     turned = {
-        name for case in passing for name, value in case.overrides.items() if value != card.toggles("broken")[name]
+        name
+        for case in passing
+        for name, value in case.overrides.items()
+        if value != card.variant_settings("broken")[name]
     }
     shown = {text for toggle in card.toggle if toggle.name in turned for text in toggle.cures}
     assert {cure for cure in card.seed.canonical if is_alternative(cure)} <= shown | _turned(card)
 
 
 @each_card
-def test_an_incident_has_cases_of_both_kinds(card: Card) -> None:
+def test_an_incident_has_cases_of_both_kinds(card: IncidentSpec) -> None:
     assert {case.expect for case in load(card.slug).play.METAMORPHIC} == {"PASS", "FAIL"}
 
 
 @each_card
-def test_oracle_imports_only_records_and_checkers(card: Card) -> None:
+def test_oracle_imports_only_records_and_checkers(card: IncidentSpec) -> None:
     """Check imports against an allow list, which complements the deny lists of the layer contracts."""
     tree = ast.parse(inspect.getsource(load(card.slug).oracle))  # type: ignore[arg-type]
     found = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}

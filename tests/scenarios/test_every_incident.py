@@ -15,24 +15,24 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load, load_specs
 from scenarios.drill.scoring import SERVED_MIN
 from scenarios.model import Metamorphic
 from scenarios.records import Records
-from scenarios.verdict.figures import measured, watched
+from scenarios.verdict.figures import evaluate_metric, replay_alerts
 from scenarios.verdict.judging import VERDICT, digests, judge, verify
-from scenarios.verdict.report import case, pair
-from scenarios.watch.demo import number_of, sentences_due
+from scenarios.verdict.report import check_case, compare_pair
+from scenarios.watch.demo import due_captions, headline_number
 from scenarios.watch.fold import fold_all
-from scenarios.watch.opening import told_of
+from scenarios.watch.opening import load_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
-from tests.scenarios.touched import rechained, touched
+from tests.scenarios.touched import rechained, tampered_versions
 
 QUICK_S = 60.0
 VARIANTS = ("broken", "canonical")
-CARDS = cards()
+CARDS = load_specs()
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(900)]
 
@@ -70,14 +70,14 @@ def _cases() -> Iterator[object]:
 
 
 @each_pair
-def test_broken_variant_fails_and_fixed_variant_passes(card: Card, real_runs: RealRuns) -> None:
+def test_broken_variant_fails_and_fixed_variant_passes(card: IncidentSpec, real_runs: RealRuns) -> None:
     broken, canonical = (real_runs.outcome(card.slug, variant) for variant in VARIANTS)
     assert (broken.verdict, canonical.verdict) == ("FAIL", "PASS"), (broken, canonical)
     assert broken.violations.count >= card.verdict.at_least
     assert canonical.violations.count <= card.verdict.max_violations
     assert all(broken.coverage.values()), broken
     assert all(canonical.coverage.values()), canonical
-    found = pair(card, broken, canonical)
+    found = compare_pair(card, broken, canonical)
     assert found.same_faults, "see faults.jsonl of both"
     assert found.good
     workloads = [Records(Path(outcome.run_dir)).truth() for outcome in (broken, canonical)]
@@ -86,7 +86,7 @@ def test_broken_variant_fails_and_fixed_variant_passes(card: Card, real_runs: Re
 
 
 @each_pair
-def test_run_lasts_at_least_as_long_as_its_spec_says(card: Card, real_runs: RealRuns) -> None:
+def test_run_lasts_at_least_as_long_as_its_spec_says(card: IncidentSpec, real_runs: RealRuns) -> None:
     """A busy machine can make it last longer."""
     for variant, usual_s in zip(VARIANTS, card.scenario.usual_s, strict=True):
         outcome = real_runs.outcome(card.slug, variant)
@@ -95,18 +95,18 @@ def test_run_lasts_at_least_as_long_as_its_spec_says(card: Card, real_runs: Real
 
 
 @each_pair
-def test_broken_run_pages_and_fixed_run_does_not(card: Card, real_runs: RealRuns) -> None:
+def test_broken_run_pages_and_fixed_run_does_not(card: IncidentSpec, real_runs: RealRuns) -> None:
     """Every alert must fire. Alerts that are relative to the baseline use the fixed run as their baseline here."""
     broken, cured = (Records(Path(real_runs.outcome(card.slug, variant).run_dir)) for variant in VARIANTS)
     assert card.drill.alert
     plain = [replace(alert, against="") for alert in card.drill.alert]
-    usual = {watch.alert.name: watch.value(cured.ended_ns()) or 0 for watch in watched(plain, cured)}
-    assert [watch.alert.name for watch in watched(card.drill.alert, broken, usual) if watch.fired is None] == []
-    assert [watch.fired for watch in watched(card.drill.alert, cured, usual) if watch.fired is not None] == []
+    usual = {watch.alert.name: watch.value(cured.ended_ns()) or 0 for watch in replay_alerts(plain, cured)}
+    assert [watch.alert.name for watch in replay_alerts(card.drill.alert, broken, usual) if watch.fired is None] == []
+    assert [watch.fired for watch in replay_alerts(card.drill.alert, cured, usual) if watch.fired is not None] == []
 
 
 @each_card
-def test_baseline_run_does_not_page(card: Card, real_runs: RealRuns) -> None:
+def test_baseline_run_does_not_page(card: IncidentSpec, real_runs: RealRuns) -> None:
     """Run the same workload with the baseline settings. An alert is correct if an overloaded host caused violations."""
     if card.drill.before == "broken":
         quiet = real_runs.outcome(card.slug, "broken", without=("faults",))
@@ -114,39 +114,40 @@ def test_baseline_run_does_not_page(card: Card, real_runs: RealRuns) -> None:
 
 
 @each_pair
-def test_fixed_run_has_the_specified_throughput(card: Card, real_runs: RealRuns) -> None:
+def test_fixed_run_has_the_specified_throughput(card: IncidentSpec, real_runs: RealRuns) -> None:
     assert _served(card, real_runs.outcome(card.slug, "canonical").run_dir) >= SERVED_MIN
 
 
 @each_card
-def test_stopping_the_workload_is_not_a_fix(card: Card, real_runs: RealRuns) -> None:
+def test_stopping_the_workload_is_not_a_fix(card: IncidentSpec, real_runs: RealRuns) -> None:
     assert _served(card, real_runs.outcome(card.slug, "broken", without=("workload",)).run_dir) < SERVED_MIN
 
 
-def _served(card: Card, run_dir: str) -> float:
+def _served(card: IncidentSpec, run_dir: str) -> float:
     """Return the run's throughput as a share of what the spec expects from a fixed run."""
     assert card.drill.served is not None, "each card says it"
-    return measured(card.drill.served.measure, Records(Path(run_dir))) / card.drill.served.cured
+    return evaluate_metric(card.drill.served.measure, Records(Path(run_dir))) / card.drill.served.cured
 
 
 @each_pair
-def test_demo_distinguishes_the_two_variants(card: Card, real_runs: RealRuns) -> None:
+def test_demo_distinguishes_the_two_variants(card: IncidentSpec, real_runs: RealRuns) -> None:
     """The large number and the last caption differ, and the trigger of every caption occurs."""
     if card.demo is None:
         return
     runs = [
-        fold_all(RunView(), told_of(card, Path(real_runs.outcome(card.slug, variant).run_dir))) for variant in VARIANTS
+        fold_all(RunView(), load_updates(card, Path(real_runs.outcome(card.slug, variant).run_dir)))
+        for variant in VARIANTS
     ]
-    broken, canonical = (number_of(run, card.demo.counter) for run in runs)
+    broken, canonical = (headline_number(run, card.demo.counter) for run in runs)
     assert None not in (broken, canonical)
     assert broken != canonical
-    come = [sentences_due(run, card.demo) for run in runs]
+    come = [due_captions(run, card.demo) for run in runs]
     assert come[0][-1] != come[1][-1]
     assert {*come[0], *come[1]} == {*card.demo.say}
 
 
 @each_pair
-def test_verdict_is_reproduced_from_the_files(card: Card, real_runs: RealRuns) -> None:
+def test_verdict_is_reproduced_from_the_files(card: IncidentSpec, real_runs: RealRuns) -> None:
     for variant in VARIANTS:
         outcome = real_runs.outcome(card.slug, variant)
         again = verify(Path(outcome.run_dir))
@@ -159,13 +160,13 @@ def test_verdict_is_reproduced_from_the_files(card: Card, real_runs: RealRuns) -
 
 
 @each_pair
-def test_tampering_with_any_record_is_detected(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+def test_tampering_with_any_record_is_detected(card: IncidentSpec, real_runs: RealRuns, tmp_path: Path) -> None:
     """Remove, duplicate or move a line in each file."""
     run_dir = _copy(real_runs.outcome(card.slug, "canonical").run_dir, tmp_path)
     unnoticed = []
     for name in digests(run_dir):
         whole = (run_dir / name).read_bytes()
-        for what, changed in touched(run_dir / name):
+        for what, changed in tampered_versions(run_dir / name):
             (run_dir / name).write_bytes(changed)
             if verify(run_dir).verdict != "ERROR":
                 unnoticed.append(f"{name}: {what}")
@@ -175,7 +176,7 @@ def test_tampering_with_any_record_is_detected(card: Card, real_runs: RealRuns, 
 
 
 @each_pair
-def test_empty_or_duplicated_ledgers_do_not_pass(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+def test_empty_or_duplicated_ledgers_do_not_pass(card: IncidentSpec, real_runs: RealRuns, tmp_path: Path) -> None:
     """The hash chains are rebuilt and the seal is not checked, so the oracle itself must detect the change.
 
     An incident without ledgers is tested on its client histories.
@@ -201,13 +202,15 @@ def test_empty_or_duplicated_ledgers_do_not_pass(card: Card, real_runs: RealRuns
 
 @each_card
 @pytest.mark.parametrize(("variant", "without"), [("canonical", "faults"), ("broken", "workload")])
-def test_run_without_faults_or_workload_is_vacuous(card: Card, variant: str, without: str, real_runs: RealRuns) -> None:
+def test_run_without_faults_or_workload_is_vacuous(
+    card: IncidentSpec, variant: str, without: str, real_runs: RealRuns
+) -> None:
     assert real_runs.outcome(card.slug, variant, without=(without,)).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize(("card", "wanted"), list(_cases()))
-def test_metamorphic_case_holds(card: Card, wanted: Metamorphic, real_runs: RealRuns) -> None:
-    found = case(wanted, real_runs.case(card.slug, wanted))
+def test_metamorphic_case_holds(card: IncidentSpec, wanted: Metamorphic, real_runs: RealRuns) -> None:
+    found = check_case(wanted, real_runs.case(card.slug, wanted))
     assert found.good, found
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.card.links import Link, proxied
+from scenarios.card.links import Link, plan_proxies
 from scenarios.records import Records
 from scenarios.verdict.judging import read_verdict
 
@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def test_a_replica_has_one_proxy_to_each_other_server() -> None:
-    (one,) = proxied([Link("redis2", "redis")], {"redis": ("redis1", "redis2")})
+    (one,) = plan_proxies([Link("redis2", "redis")], {"redis": ("redis1", "redis2")})
     assert (one.name, one.src, one.dst, one.rank) == ("x1", "redis2", "redis1", 0)
 
 

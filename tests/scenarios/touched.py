@@ -27,7 +27,7 @@ def _moved(lines: list[bytes], at: int) -> list[bytes]:
 TOUCHES: dict[str, Touch] = {"gone": _gone, "twice": _twice, "moved": _moved}
 
 
-def touched(file: Path) -> Iterator[tuple[str, bytes]]:
+def tampered_versions(file: Path) -> Iterator[tuple[str, bytes]]:
     """Return named modifications: the last line removed, a middle line duplicated, the first line moved to the end."""
     lines = file.read_bytes().splitlines(keepends=True)
     for at, what in ((len(lines) - 1, "gone"), (len(lines) // 2, "twice"), (0, "moved")) if lines else ():

@@ -6,16 +6,16 @@ import asyncio
 
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
-from tests.cluster.causes.runs import CUT
+from tests.cluster.causes.runs import PARTITIONED
 from tui.modes.debugger.run import DebugRun
 
 
-def opened(setup: Setup = CUT) -> DebugRun:
+def new_debug_run(setup: Setup = PARTITIONED) -> DebugRun:
     """Create a debugger run that has not started and writes no files."""
     return DebugRun(Debugger(setup, lambda name, data: None), f"seed {setup.seed}")
 
 
-def played(setup: Setup = CUT) -> DebugRun:
-    run = opened(setup)
+def finished_debug_run(setup: Setup = PARTITIONED) -> DebugRun:
+    run = new_debug_run(setup)
     asyncio.run(run.play())
     return run

@@ -11,32 +11,32 @@ from functools import cache
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import cards, load
-from scenarios.drill.deeds import read_deed
-from scenarios.drill.effects import Effects, Measured
+from scenarios.catalog import load, load_specs
+from scenarios.drill.deeds import parse_action
+from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import score_and_save
-from scenarios.drill.observing import Observer
-from scenarios.drill.plan import planned
-from scenarios.drill.seen import Change, SeenBatch
+from scenarios.drill.observing import RunObserver
+from scenarios.drill.plan import plan_incident_drill
+from scenarios.drill.seen import BatchObservation, Change
 from scenarios.watch.messages import RecordLines
 from tests.scenarios.drill.test_scoring import CURE, log
-from tests.tui.golden.kept_runs import kept
-from tui.modes.drill.debrief import debrief_view
+from tests.tui.golden.kept_runs import load_recorded_runs
+from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import Batch, DrillView, Page, ServiceSetting
 
 CARD = load("stale-lock-holder").card
-PLAN = planned(CARD, cards(), 7, 2)
+PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 BEAT_S = 20.0
 
 
 @cache
-def seen(side: str) -> SeenBatch:
-    observer = Observer(CARD)
-    for told in kept().news[side]:
+def seen(side: str) -> BatchObservation:
+    observer = RunObserver(CARD)
+    for told in load_recorded_runs().news[side]:
         # Only the fixed variant has kv servers, so leave their traces out.
         if isinstance(told, RecordLines) and not told.file.startswith("trace/kv"):
-            observer.take(told)
-    return observer.seen()
+            observer.add_records(told)
+    return observer.snapshot()
 
 
 def batches(states: str) -> tuple[Batch, ...]:
@@ -77,8 +77,8 @@ LOST = replace(ACTED, lost="the run ended without a verdict")
 
 
 _ALONE = {"fencing=on": 0, "ttl_ms=2000": 10, "watchdog=on": 10, "check_before_write=on": 10}
-_MEASURED = tuple(Measured((name,), "FAIL" if count else "PASS", count, 1.0) for name, count in _ALONE.items())
-EFFECTS = Effects(1, CARD.slug, 7, Measured((), "FAIL", 10, 1.0), _MEASURED, ("fencing=on",))
+_MEASURED = tuple(Measurement((name,), "FAIL" if count else "PASS", count, 1.0) for name, count in _ALONE.items())
+EFFECTS = Effects(1, CARD.slug, 7, Measurement((), "FAIL", 10, 1.0), _MEASURED, ("fencing=on",))
 
 
 @cache
@@ -95,7 +95,7 @@ def debriefed() -> DrillView:
         ),
     )
     drill = replace(score_and_save(played, CARD, None, blind=True), at_s=0.0)
-    told = debrief_view(drill, CARD, EFFECTS)
+    told = build_debrief(drill, CARD, EFFECTS)
     struck = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)
     return replace(RECOVERED, debrief=replace(told, batches=struck))
 
@@ -113,7 +113,7 @@ MOMENTS = {
 }
 
 
-class StandingDrill:
+class FakeDrill:
     """A fake drill that shows a fixed view and records the commands it receives."""
 
     def __init__(self, view: DrillView) -> None:
@@ -130,7 +130,7 @@ class StandingDrill:
     def give(self, line: str) -> str:
         if not self.view.pages and line in ("take", "hint", "over"):
             raise UsageError(f"{line}: you have not been paged yet")
-        read_deed(line, CARD, PLAN.choices)
+        parse_action(line, CARD, PLAN.choices)
         self.given.append(line)
         return "pending: the running batch must also be clean" if line == "over" else ""
 

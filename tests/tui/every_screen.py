@@ -16,7 +16,7 @@ from tui.modes.lab.screens.gossip import GossipScreen
 from tui.modes.lab.screens.live import LiveScreen
 from tui.modes.lab.screens.raft import RaftScreen
 from tui.state import UiState
-from tui.widgets.replay_bar import chapter_rows, line_rows
+from tui.widgets.replay_bar import chapter_rows, timeline_rows
 
 SIZES = ((80, 24), (120, 36), (200, 50))
 SCREENS = (LiveScreen, RaftScreen, GossipScreen, FaultsScreen)
@@ -25,7 +25,7 @@ BARS = ("title", "pulse", "narrator", "inspector")
 PANES = sorted({pane.name for screen in SCREENS for pane in screen.PANES} | set(BARS))
 
 
-def drawn(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> None:
+def render_all_panes(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> None:
     """Render every pane and the status line at the given sizes (default: all sizes)."""
     for width, height in sizes or SIZES:
         for name in PANES:
@@ -33,19 +33,19 @@ def drawn(view: ClusterView, *sizes: tuple[int, int], ui: UiState = PLAIN) -> No
         assert len(status_rows(view, ui, width)) == 1
 
 
-def played(playback: Playback, size: tuple[int, int]) -> None:
+def render_playback(playback: Playback, size: tuple[int, int]) -> None:
     """Render a recording at its start, middle and end, step back by a line and a chapter, and close it."""
     with closing(playback.recording):
         store = running_context(playback.initial, ui_state(mode="REPLAY", observer=True)).store
         for part in (0.0, 0.5, 1.0):
             store.jump(playback.seek(round(part * playback.length_us)))
-            drawn(store.view, size, ui=store.ui)
+            render_all_panes(store.view, size, ui=store.ui)
         store.jump(playback.step_line(-1))
-        assert playback.told
+        assert playback.current_event_text
         store.jump(playback.step_chapter(-1))
-        assert [len(rows(playback.position, store.ui, size[0])) for rows in (line_rows, chapter_rows)] == [1, 1]
+        assert [len(rows(playback.position, store.ui, size[0])) for rows in (timeline_rows, chapter_rows)] == [1, 1]
 
 
-def memory_bytes() -> int:
+def peak_rss_bytes() -> int:
     """Return the peak resident set size of this process."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

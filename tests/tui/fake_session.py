@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterable
 
 from cluster.commands import parse
 from cluster.core.errors import UsageError
-from cluster.telemetry.chapters import Hits, Position, outline
+from cluster.telemetry.chapters import Position, SearchMatches, build_outline
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY, ClusterView, LogLine
@@ -20,7 +20,7 @@ class FakeSession:
     """
 
     def __init__(self, *, observer: bool = False, name: str = "me") -> None:
-        self.asked: list[str] = []
+        self.submitted: list[str] = []
         self.name = name
         self.observer = observer
         self._events: asyncio.Queue[tuple[Event, ...] | Exception | None] = asyncio.Queue()
@@ -29,10 +29,10 @@ class FakeSession:
         if self.observer:
             raise UsageError("an observer cannot send commands")
         parse(text)
-        self.asked.append(text)
-        return len(self.asked)
+        self.submitted.append(text)
+        return len(self.submitted)
 
-    def tell(self, *events: Event) -> None:
+    def emit(self, *events: Event) -> None:
         self._events.put_nowait(events)
 
     def end(self, error: Exception | None = None) -> None:
@@ -56,16 +56,16 @@ class FakeSearch:
     """A search that finds all matches in its first step."""
 
     def __init__(self, events: list[Event], wanted: Callable[[LogLine], bool]) -> None:
-        self.hits = Hits()
+        self.hits = SearchMatches()
         self._events, self._wanted = events, wanted
 
-    def go_on(self, for_s: float) -> Hits:
+    def advance(self, for_s: float) -> SearchMatches:
         found = [
             place * 1_000_000
             for place in range(1, len(self._events))
             if self._wanted(fold_all(EMPTY, self._events[: place + 1]).log[-1])
         ]
-        self.hits = Hits(tuple(found), len(found), whole=True)
+        self.hits = SearchMatches(tuple(found), len(found), whole=True)
         return self.hits
 
 
@@ -115,8 +115,8 @@ class FakePlayback(FakeSession):
 
     @property
     def position(self) -> Position:
-        found = outline(enumerate(self._playback))
-        return Position(self.position_us, self.length_us, found.at(self.place), found)
+        found = build_outline(enumerate(self._playback))
+        return Position(self.position_us, self.length_us, found.chapter_at(self.place), found)
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
         begins = [chapter.told for chapter in self.position.outline.chapters]
@@ -126,7 +126,7 @@ class FakePlayback(FakeSession):
         )
 
     @property
-    def told(self) -> str:
+    def current_event_text(self) -> str:
         return f"event {self.place} of {len(self._playback)}"
 
     def _go(self, place: int) -> ClusterView:

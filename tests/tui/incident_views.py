@@ -12,9 +12,9 @@ from scenarios.catalog import entry, load
 from scenarios.records import Params
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.opening import opened
+from scenarios.watch.opening import describe_run
 from scenarios.watch.run_view import FaultSeen, RunView
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 
 MS = 1_000_000
@@ -26,7 +26,9 @@ Lines = list[tuple[str, dict[str, Any]]]
 def run_of(slug: str, lines: Lines, now_ms: int, workload: Any = ()) -> RunView:
     """Build a run as of `now_ms` from (file name without extension, record) pairs in any order, timed by `ms`."""
     card = load(slug).card
-    first = opened(card, Params(slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), list(workload))
+    first = describe_run(
+        card, Params(slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), list(workload)
+    )
     told = [
         RecordLines(f"{file}.jsonl", 1, (_timed(file, line),))
         for file, line in [("phases", {"ms": 0, "phase": "running"}), *lines]
@@ -39,7 +41,7 @@ def _timed(file: str, line: dict[str, Any]) -> dict[str, Any]:
 
 
 def view_of(slug: str, run: RunView) -> IncidentView:
-    return IncidentView(card=card_of(entry(slug)), runs={"broken": run}, going=("broken",))
+    return IncidentView(card=build_incident_card(entry(slug)), runs={"broken": run}, going=("broken",))
 
 
 def with_late_setting(view: IncidentView) -> tuple[IncidentView, IncidentView]:

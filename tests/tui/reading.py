@@ -12,7 +12,7 @@ def lines(rows: Sequence[Row]) -> list[str]:
     return ["".join(text for text, _ in row).rstrip() for row in rows]
 
 
-def whole(rows: Sequence[Row]) -> str:
+def joined_text(rows: Sequence[Row]) -> str:
     """Join all rows with single spaces, so that assertions do not depend on line wrapping."""
     return " ".join(" ".join(lines(rows)).split())
 

@@ -10,7 +10,7 @@ from textual.pilot import Pilot
 from cluster.telemetry.view import ClusterView
 from tests.tui.fake_session import FakeSession
 from tests.tui.sample_raft_gossip import healthy
-from tests.tui.stand_ins import STAND_INS
+from tests.tui.stand_ins import STUB_SELECTORS
 from tui.app import FaultlineApp
 from tui.state import UiState
 from tui.tools.screenshots.capture import wait_until_painted
@@ -29,7 +29,7 @@ async def dashboard(
     selectors: dict[str, object] | None = None,
 ) -> AsyncIterator[Stage]:
     session = session or FakeSession()
-    app = FaultlineApp(session, view or healthy(), ui or UiState(), selectors={**STAND_INS, **(selectors or {})})  # type: ignore[arg-type]
+    app = FaultlineApp(session, view or healthy(), ui or UiState(), selectors={**STUB_SELECTORS, **(selectors or {})})  # type: ignore[arg-type]
     async with app.run_test(size=size, notifications=True) as pilot:
         await painted(pilot)
         yield app, session, pilot

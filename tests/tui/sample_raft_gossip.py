@@ -136,7 +136,7 @@ def leading(table: tuple[e.PeerProgress, ...], quorum_age_us: int) -> dict[str, 
     return {"role": "leader", "progress": table, "quorum_age_us": quorum_age_us, "election_in_us": -1}
 
 
-def reigned(at_us: int, node: NodeId, term: int) -> e.RoleTaken:
+def became_leader(at_us: int, node: NodeId, term: int) -> e.RoleTaken:
     return e.RoleTaken(node, at_us, "leader", term, node, "votes of a quorum")
 
 
@@ -145,11 +145,11 @@ def healthy(count: int = 5, voters: int = 5) -> ClusterView:
     now = ZERO + 161 * SECOND
     events: list[e.Event] = [lab(count, voters), *up(count)]
     events += [
-        reigned(ZERO + 1 * SECOND, "n1", 6),
+        became_leader(ZERO + 1 * SECOND, "n1", 6),
         e.RoleTaken("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
-        reigned(ZERO + 60_400 * MS, "n4", 7),
+        became_leader(ZERO + 60_400 * MS, "n4", 7),
         e.RoleTaken("n4", ZERO + 120 * SECOND, "follower", 7, None, "higher term"),
-        reigned(ZERO + 121_370 * MS, "n3", 8),
+        became_leader(ZERO + 121_370 * MS, "n3", 8),
     ]
     followers = {node: 1204 for node in names(voters) if node != "n3"}
     for node in names(count):
@@ -189,15 +189,15 @@ def cut(at_us: int, number: int, *sides: tuple[NodeId, ...], until_us: int = 0) 
     ]
 
 
-def mock_up() -> ClusterView:
+def split_brain() -> ClusterView:
     """Twelve nodes, nine voters. n4 led term 7 and is in a minority; n3 leads term 8. n11 is paused, n12 is down."""
     now = ZERO + 161_300 * MS
     base = ZERO + 158_114 * MS
     events: list[e.Event] = [lab(12, 9), *up(12)]
     events += [
-        reigned(ZERO + 1 * SECOND, "n1", 6),
+        became_leader(ZERO + 1 * SECOND, "n1", 6),
         e.RoleTaken("n1", ZERO + 60 * SECOND, "follower", 6, None, "higher term"),
-        reigned(ZERO + 60_400 * MS, "n4", 7),
+        became_leader(ZERO + 60_400 * MS, "n4", 7),
         *cut(base, 17, SIDE_A, SIDE_B, until_us=now + 41 * SECOND),
         e.VoteGiven("n7", base + 1_500 * MS, "n3", 8, True, False, "n4 leads: heard 80 ms ago, 2 ticks left"),
         e.VoteGiven("n1", base + 1_788 * MS, "n3", 8, False, True, "its log ends at 1166 (term 7), mine at 1166"),
@@ -211,7 +211,7 @@ def mock_up() -> ClusterView:
             False,
             "my log is newer: it ends at 1169 (term 7), its at 1160 (term 7)",
         ),
-        reigned(base + 1_818 * MS, "n3", 8),
+        became_leader(base + 1_818 * MS, "n3", 8),
         e.FaultBegan(
             ZERO + 160_801 * MS, 18, "pause", "pause n11 for 5s", "pause n11 5s", ("n11",), ZERO + 165_801 * MS, "you"
         ),
@@ -333,7 +333,7 @@ def stopped_wave() -> ClusterView:
         3: [("n5", "n2")],
         5: [],
     }
-    return spread(mock_up(), rounds, text="n12 is dead")
+    return spread(split_brain(), rounds, text="n12 is dead")
 
 
 def full_wave(count: int = 50) -> ClusterView:
@@ -348,7 +348,7 @@ def full_wave(count: int = 50) -> ClusterView:
     return spread(healthy(count), rounds)
 
 
-def mended() -> ClusterView:
+def healed_faults() -> ClusterView:
     """Two finished faults: a pause that expired, and a crash that was healed manually and lost in-memory state."""
     view = healthy()
     now = view.now_us

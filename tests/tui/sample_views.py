@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, sides_of
+from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, partition_sides
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY, ClusterView, Sample
@@ -30,7 +30,7 @@ INVARIANTS = (
 )
 
 
-class Stage(msgspec.Struct, frozen=True, kw_only=True):
+class ClusterSpec(msgspec.Struct, frozen=True, kw_only=True):
     """The cluster state that a sample view shows.
 
     Attributes:
@@ -68,7 +68,7 @@ def names(count: int) -> tuple[NodeId, ...]:
     return tuple(f"n{number}" for number in range(1, count + 1))
 
 
-def opened(stage: Stage) -> e.LabOpened:
+def opened(stage: ClusterSpec) -> e.LabOpened:
     voters = names(stage.voters or min(stage.count, 5))
     return e.LabOpened(
         at_us=ZERO,
@@ -111,7 +111,7 @@ def fault(
     )
 
 
-def plan_of(stage: Stage) -> FaultPlan:
+def plan_of(stage: ClusterSpec) -> FaultPlan:
     pairs = [*stage.one_way]
     pairs += [pair for a, b in stage.cut_pairs for pair in ((a, b), (b, a))]
     for side in stage.sides:
@@ -125,9 +125,9 @@ def plan_of(stage: Stage) -> FaultPlan:
     return FaultPlan(version=3, links=tuple(links), nodes=nodes)
 
 
-def _silent(stage: Stage, plan: FaultPlan) -> Callable[[NodeId, NodeId], bool]:
+def _silent(stage: ClusterSpec, plan: FaultPlan) -> Callable[[NodeId, NodeId], bool]:
     """Return a predicate for whether `subject` is down, paused, muted or partitioned from `observer`."""
-    sides = sides_of(plan, names(stage.count))
+    sides = partition_sides(plan, names(stage.count))
     side = {node: number for number, members in enumerate(sides) for node in members}
     muted = {
         node
@@ -155,7 +155,7 @@ def _believes(
     return tuple(beliefs)
 
 
-def node_state(stage: Stage, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.NodeState:
+def node_state(stage: ClusterSpec, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.NodeState:
     """Build the last state that `node` reported."""
     voters = names(stage.voters or min(stage.count, 5))
     role = stage.roles.get(node) or ("follower" if node in voters else "observer")
@@ -215,7 +215,7 @@ def node_state(stage: Stage, node: NodeId, plan: FaultPlan, at_us: Micros) -> e.
     )
 
 
-def build(stage: Stage) -> ClusterView:
+def build(stage: ClusterSpec) -> ClusterView:
     """Generate the events that lead to `stage` and fold them into a view."""
     nodes, plan = names(stage.count), plan_of(stage)
     story: list[e.Event] = [opened(stage)]
@@ -226,7 +226,7 @@ def build(stage: Stage) -> ClusterView:
     )
     story.append(began)
     story += list(stage.faults)
-    story += [e.PlanChanged(stage.cut_at_us, plan, sides_of(plan, nodes))]
+    story += [e.PlanChanged(stage.cut_at_us, plan, partition_sides(plan, nodes))]
     story += [
         node_state(stage, node, plan, NOW - 2_900 * MS if node in stage.paused else NOW - 60 * MS) for node in nodes
     ]
@@ -249,7 +249,7 @@ def build(stage: Stage) -> ClusterView:
     return replace(fold_all(EMPTY, story), series=series(stage))
 
 
-def verdicts(stage: Stage, plan: FaultPlan) -> list[e.Event]:
+def verdicts(stage: ClusterSpec, plan: FaultPlan) -> list[e.Event]:
     """Return the failure detector's convictions of unreachable nodes (at most 40)."""
     silent = _silent(stage, plan)
     pairs = [(o, s) for o in names(stage.count) for s in names(stage.count) if o != s and silent(o, s)]
@@ -257,7 +257,7 @@ def verdicts(stage: Stage, plan: FaultPlan) -> list[e.Event]:
     return [e.Verdict(o, NOW - SECOND + at * MS, s, True, 81, "akka", 450 * MS) for at, (o, s) in enumerate(pairs[:40])]
 
 
-def series(stage: Stage, count: int = 120) -> tuple[Sample, ...]:
+def series(stage: ClusterSpec, count: int = 120) -> tuple[Sample, ...]:
     """Build metric samples, 500 ms apart, that end at NOW and degrade after the fault."""
     samples = []
     for place in range(count):
@@ -286,13 +286,13 @@ _MOCK_B = ("n4", "n9", "n10", "n11", "n12")
 
 
 def healthy(count: int = 5, voters: int = 0) -> ClusterView:
-    return build(Stage(count=count, voters=voters))
+    return build(ClusterSpec(count=count, voters=voters))
 
 
-def mock_up(voters: int = 12) -> ClusterView:
+def split_brain(voters: int = 12) -> ClusterView:
     """Twelve nodes split 7 | 5: n3 leads term 8, n4 is the stale leader of term 7; n11 paused, n12 down, n7 slow."""
     return build(
-        Stage(
+        ClusterSpec(
             count=12,
             voters=voters,
             sides=(_MOCK_A, _MOCK_B),
@@ -316,11 +316,11 @@ def fifty(*, cut: bool = True) -> ClusterView:
     """Fifty nodes, five voters. With `cut`, they are split 28 | 22 with a stale leader on the smaller side."""
     nodes = names(50)
     if not cut:
-        return build(Stage(count=50))
+        return build(ClusterSpec(count=50))
     far = ("n4", "n5", *nodes[30:])
     near = tuple(node for node in nodes if node not in far)
     return build(
-        Stage(
+        ClusterSpec(
             count=50,
             sides=(near, far),
             stale=("n4",),
@@ -340,7 +340,7 @@ def fifty(*, cut: bool = True) -> ClusterView:
 def no_leader() -> ClusterView:
     """Five nodes whose leader has just been killed; n2 is a candidate."""
     return build(
-        Stage(
+        ClusterSpec(
             leader=None,
             dead=("n3",),
             roles={"n2": "candidate"},
@@ -352,14 +352,14 @@ def no_leader() -> ClusterView:
 
 def fresh() -> ClusterView:
     """A lab that has just started, before any node has reported."""
-    stage = Stage()
+    stage = ClusterSpec()
     return fold_all(EMPTY, [opened(stage), *(e.ProcessChanged(ZERO, n, "starting", 0, 1, "started") for n in names(5))])
 
 
 def one_way() -> ClusterView:
     """An asymmetric partition: the leader n3 receives messages, but all that it sends are dropped."""
     pairs = tuple(("n3", node) for node in ("n1", "n2", "n4", "n5"))
-    return build(Stage(one_way=pairs, faults=(fault(17, "cut", "cut n3 > n1,n2,n4,n5", names(5)),)))
+    return build(ClusterSpec(one_way=pairs, faults=(fault(17, "cut", "cut n3 > n1,n2,n4,n5", names(5)),)))
 
 
 def three_sides() -> ClusterView:
@@ -367,7 +367,7 @@ def three_sides() -> ClusterView:
     sides = (("n1", "n2", "n3"), ("n4", "n5", "n6"), ("n7", "n8", "n9"))
     text = "cut n1,n2,n3 | n4,n5,n6 | n7,n8,n9"
     return build(
-        Stage(
+        ClusterSpec(
             count=9,
             voters=9,
             leader=None,
@@ -382,7 +382,7 @@ def three_sides() -> ClusterView:
 def paused_leader() -> ClusterView:
     """n4 was paused as leader of term 7 and has not seen that n3 leads term 8."""
     return build(
-        Stage(
+        ClusterSpec(
             stale=("n4",), paused=("n4",), faults=(fault(18, "pause", "pause n4 for 5s", ("n4",), left_us=2 * SECOND),)
         )
     )
@@ -393,13 +393,13 @@ def crashed_leader() -> ClusterView:
 
 
 def crashed_follower() -> ClusterView:
-    return build(Stage(dead=("n5",), faults=(fault(19, "crash", "crash n5", ("n5",)),)))
+    return build(ClusterSpec(dead=("n5",), faults=(fault(19, "crash", "crash n5", ("n5",)),)))
 
 
 def quorum_lost() -> ClusterView:
     """Three of five voters are down."""
     return build(
-        Stage(
+        ClusterSpec(
             leader=None,
             dead=("n3", "n4", "n5"),
             lost_at_us=NOW - 2_500 * MS,
@@ -411,12 +411,12 @@ def quorum_lost() -> ClusterView:
 
 def gray_disk() -> ClusterView:
     """The leader's disk hangs while its heartbeats continue."""
-    return build(Stage(disks={"n3": "hang"}, faults=(fault(21, "disk", "disk n3 hang", ("n3",)),)))
+    return build(ClusterSpec(disks={"n3": "hang"}, faults=(fault(21, "disk", "disk n3 hang", ("n3",)),)))
 
 
 def false_suspicion() -> ClusterView:
     """n1 has convicted n2, which is slow but alive."""
-    view = build(Stage(slow={"n2": 400 * MS}, faults=(fault(20, "slow", "slow n2 400ms", ("n2",)),)))
+    view = build(ClusterSpec(slow={"n2": 400 * MS}, faults=(fault(20, "slow", "slow n2 400ms", ("n2",)),)))
     verdict = e.Verdict("n1", NOW - 300 * MS, "n2", True, 84, "akka", 470 * MS)
     view = fold_all(view, [verdict])
     state = view.nodes["n1"].state
@@ -427,7 +427,7 @@ def false_suspicion() -> ClusterView:
     return fold_all(view, [replace(state, beliefs=beliefs)])
 
 
-def red_light() -> ClusterView:
+def violated_check() -> ClusterView:
     return fold_all(
         healthy(), [e.LightChanged(NOW, "linearizable", "violated", "k3: c2 read 17 after c1 had written 18", 4_120)]
     )
@@ -445,7 +445,7 @@ def isolated_leader() -> ClusterView:
     """The leader n3 was isolated 120 ms ago, and no node has detected it yet."""
     rest = ("n1", "n2", "n4", "n5")
     return build(
-        Stage(
+        ClusterSpec(
             sides=(rest, ("n3",)),
             cut_at_us=NOW - 120 * MS,
             faults=(fault(17, "isolate", "isolate n3", ("n3",), age_us=120 * MS),),
@@ -467,7 +467,7 @@ def stopped(view: ClusterView, stood_us: Micros = 14 * SECOND) -> ClusterView:
 
 def released(view: ClusterView) -> ClusterView:
     """Return `view` just after the frozen lab has resumed."""
-    at_us = view.heard_us
+    at_us = view.latest_event_us
     running = [
         e.ProcessChanged(at_us + MS, name, "up", node.pid, node.epoch, "thaw")
         for name, node in view.nodes.items()
@@ -484,14 +484,14 @@ def ring_cut() -> ClusterView:
     """Five nodes in a ring: each reaches only its two neighbours, so each still sees a majority."""
     nodes = names(5)
     pairs = tuple((nodes[i], nodes[(i + 2) % 5]) for i in range(5))
-    return build(Stage(cut_pairs=pairs, faults=(fault(17, "cut", "cut ring", nodes),)))
+    return build(ClusterSpec(cut_pairs=pairs, faults=(fault(17, "cut", "cut ring", nodes),)))
 
 
 ALL: dict[str, Callable[[], ClusterView]] = {
     "healthy": healthy,
     "healthy twelve": lambda: healthy(12, 5),
-    "mock-up": mock_up,
-    "mock-up, 5 voters": lambda: mock_up(5),
+    "mock-up": split_brain,
+    "mock-up, 5 voters": lambda: split_brain(5),
     "fifty": fifty,
     "fifty healthy": lambda: fifty(cut=False),
     "no leader": no_leader,
@@ -504,7 +504,7 @@ ALL: dict[str, Callable[[], ClusterView]] = {
     "quorum lost": quorum_lost,
     "gray disk": gray_disk,
     "false suspicion": false_suspicion,
-    "red light": red_light,
+    "red light": violated_check,
     "healed": healed,
     "isolated leader": isolated_leader,
     "frozen world": frozen_world,

@@ -31,7 +31,7 @@ PANES = (
 )
 
 
-def stand_in(name: str) -> Selector:
+def stub_selector(name: str) -> Selector:
     """Create a selector that shows the pane's name and size, the cursor, the fault count and the scroll offset."""
 
     def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -46,4 +46,4 @@ def stand_in(name: str) -> Selector:
     return rows
 
 
-STAND_INS: dict[str, Selector] = {name: stand_in(name) for name in PANES}
+STUB_SELECTORS: dict[str, Selector] = {name: stub_selector(name) for name in PANES}

@@ -42,7 +42,7 @@ async def test_keys_become_commands(keys: list[str], asked: list[str]) -> None:
     async with dashboard() as (_, session, pilot):
         await pilot.press(*keys)
         await painted(pilot)
-        assert session.asked == asked
+        assert session.submitted == asked
 
 
 async def test_screen_updates_on_the_event_rather_than_the_key_press() -> None:
@@ -50,7 +50,7 @@ async def test_screen_updates_on_the_event_rather_than_the_key_press() -> None:
         await pilot.press("i")
         await painted(pilot)
         assert "faults 0" in text_of(app, "nodes")
-        session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n1", "isolate n1", ("n1",), 0, "me"))
+        session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n1", "isolate n1", ("n1",), 0, "me"))
         await painted(pilot)
         assert "faults 1" in text_of(app, "nodes")
 
@@ -59,7 +59,7 @@ async def test_command_result_is_shown_with_an_undo_hint() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("i")
         await painted(pilot)
-        session.tell(e.CommandDone(ZERO, "me", 1, "isolate n1", True, "#1 isolate n1"))
+        session.emit(e.CommandDone(ZERO, "me", 1, "isolate n1", True, "#1 isolate n1"))
         await painted(pilot)
         assert any("isolate n1" in toast and "u to undo" in toast for toast in toasts(app))
         assert "last isolate n1" in text_of(app, "status")
@@ -69,7 +69,7 @@ async def test_rejected_command_is_shown_as_a_toast() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("r")
         await painted(pilot)
-        session.tell(e.CommandDone(ZERO, "me", 1, "restart n1", False, "n1 is running [not down]"))
+        session.emit(e.CommandDone(ZERO, "me", 1, "restart n1", False, "n1 is running [not down]"))
         await painted(pilot)
         assert "n1 is running [not down]" in toasts(app)
 
@@ -78,7 +78,7 @@ async def test_observer_sends_no_commands() -> None:
     async with dashboard(session=FakeSession(observer=True)) as (app, session, pilot):
         await pilot.press("x", "p", "H")
         await painted(pilot)
-        assert session.asked == []
+        assert session.submitted == []
         assert "Crash" not in text_of(app, "keys")
 
 
@@ -180,7 +180,7 @@ async def test_failing_pane_shows_an_error_and_warns_once() -> None:
         raise KeyError("n9")
 
     async with dashboard(selectors={"phi": broken}) as (app, session, pilot):
-        session.tell(e.Heartbeat(ZERO, 0))
+        session.emit(e.Heartbeat(ZERO, 0))
         await painted(pilot)
         assert "phi cannot be drawn: KeyError" in text_of(app, "phi")
         assert "nodes " in text_of(app, "nodes")
@@ -201,7 +201,7 @@ async def test_dashboard_stays_usable_after_losing_the_lab() -> None:
 
 async def test_lab_shutdown_shows_its_reason() -> None:
     async with dashboard() as (app, session, pilot):
-        session.tell(e.LabClosed(ZERO, True, "the last operator left"))
+        session.emit(e.LabClosed(ZERO, True, "the last operator left"))
         session.end()
         await painted(pilot)
         assert "lab stopped: the last operator left" in toasts(app)
@@ -290,7 +290,7 @@ async def test_click_on_a_footer_key_runs_its_action() -> None:
         column = text_of(app, "keys").index("x Crash")
         await pilot.click("#keys", offset=(column + 1, 0))
         await painted(pilot)
-        assert session.asked == ["crash n1"]
+        assert session.submitted == ["crash n1"]
 
 
 @pytest.mark.parametrize(

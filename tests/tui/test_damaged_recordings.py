@@ -17,12 +17,12 @@ from cluster.session.recorded import MAGIC
 from cluster.session.recording import Recording
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
-from cluster.telemetry.control import Heard, HistoryLine
+from cluster.telemetry.control import EventBatch, HistoryLine
 from cluster.telemetry.events import Event, Heartbeat, NodeState, PeerProgress, RumourLearned
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.happened import opened, state, up
-from tests.tui.every_screen import SIZES, drawn, memory_bytes
+from tests.tui.every_screen import SIZES, peak_rss_bytes, render_all_panes
 
 FLIPS = 250
 MEMORY_BYTES_MAX = 150 * 1024 * 1024
@@ -66,15 +66,15 @@ def test_recording_without_checksums_renders_after_a_bit_flip(
     tmp_path: Path, trace: tuple[Event | HistoryLine, ...]
 ) -> None:
     events = [event for event in trace if not isinstance(event, HistoryLine)]
-    frames = [CONTROL.encode(Heard(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
+    frames = [CONTROL.encode(EventBatch(tuple(events[at : at + 20]))) for at in range(0, len(events), 20)]
     whole, rng, path = MAGIC + b"".join(frames), random.Random(2), tmp_path / "old.flt"
-    before = memory_bytes()
+    before = peak_rss_bytes()
     for number in range(FLIPS):
         path.write_bytes(flip_bit(whole, rng.randrange(8 * (len(MAGIC) + len(frames[0])), 8 * len(whole))))
         recording = Recording(str(path))
-        drawn(fold_all(EMPTY, recording.events(0, recording.count)), SIZES[number % len(SIZES)])
+        render_all_panes(fold_all(EMPTY, recording.events(0, recording.count)), SIZES[number % len(SIZES)])
         recording.close()
-    assert memory_bytes() - before < MEMORY_BYTES_MAX
+    assert peak_rss_bytes() - before < MEMORY_BYTES_MAX
 
 
 def flip_bit(data: bytes, bit: int) -> bytes:
@@ -93,9 +93,9 @@ UNKNOWN_PEER_STATE = state("n1", 2 * SECOND, role="leader", term=1, progress=(Pe
 def test_rumour_received_weeks_later_renders_in_bounded_memory() -> None:
     """Such a gap also occurs without corruption, when a laptop sleeps while a lab is running."""
     late = RumourLearned("n2", LATE_US, "rumour/0", "n1", 1, "n1", "news")
-    before = memory_bytes()
-    drawn(fold_all(EMPTY, [opened(SECOND), *up(), RUMOUR, late]))
-    assert memory_bytes() - before < MEMORY_BYTES_MAX
+    before = peak_rss_bytes()
+    render_all_panes(fold_all(EMPTY, [opened(SECOND), *up(), RUMOUR, late]))
+    assert peak_rss_bytes() - before < MEMORY_BYTES_MAX
 
 
 @pytest.mark.parametrize(
@@ -115,7 +115,7 @@ def test_unknown_node_or_impossible_timestamp_is_reported_as_damage(
     batches: list[list[Event]] = [[opened(SECOND), *up()], [RUMOUR], [Heartbeat(3 * SECOND, 0)]]
     batches.insert(3 if last else 2, [impossible])
     path = tmp_path / "a.flt"
-    path.write_bytes(MAGIC + b"".join(CONTROL.encode(Heard(tuple(batch))) for batch in batches))
+    path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
     assert "damaged frames skipped: 1" in recording.note
     assert [type(event) for event in recording.events(recording.count - 2, recording.count)] == [
@@ -129,7 +129,7 @@ def test_unknown_node_or_impossible_timestamp_is_reported_as_damage(
 def test_gap_of_several_hours_is_not_damage(tmp_path: Path) -> None:
     batches: list[list[Event]] = [[opened(SECOND), *up()], [Heartbeat(2 * SECOND, 0)], [Heartbeat(40_000 * SECOND, 0)]]
     path = tmp_path / "a.flt"
-    path.write_bytes(MAGIC + b"".join(CONTROL.encode(Heard(tuple(batch))) for batch in batches))
+    path.write_bytes(MAGIC + b"".join(CONTROL.encode(EventBatch(tuple(batch))) for batch in batches))
     recording = Recording(str(path))
     assert (recording.note, recording.ended_us) == ("", 40_000 * SECOND)
     recording.close()
@@ -140,7 +140,7 @@ def test_view_drops_progress_of_unknown_peers() -> None:
     node_state = view.nodes["n1"].state
     assert isinstance(node_state, NodeState)
     assert node_state.progress == ()
-    drawn(view)
+    render_all_panes(view)
 
 
 def test_frame_with_checksum_is_readable_by_earlier_releases(tmp_path: Path) -> None:
@@ -149,4 +149,4 @@ def test_frame_with_checksum_is_readable_by_earlier_releases(tmp_path: Path) -> 
     journal.write(opened(SECOND))
     journal.close()
     body = path.read_bytes()[len(MAGIC) + HEADER_BYTES :]
-    assert CONTROL.decode_body(body) == Heard((opened(SECOND),))  # how earlier releases decode a frame
+    assert CONTROL.decode_body(body) == EventBatch((opened(SECOND),))  # how earlier releases decode a frame

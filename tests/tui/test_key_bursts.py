@@ -12,13 +12,13 @@ from typing import ClassVar
 import pytest
 from msgspec.structs import replace
 
-from scenarios.watch.messages import Judged, News
+from scenarios.watch.messages import RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
 from tests.marks import exhaustive_except
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
-from tests.tui.golden.kept_runs import kept
+from tests.tui.golden.kept_runs import load_recorded_runs
 from tests.tui.running_app import painted, text_of
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
@@ -44,10 +44,10 @@ class InstantRunSession:
         cls.requested.append(request.slug)
         return cls(request.slug)
 
-    async def news(self) -> AsyncIterator[tuple[News, ...]]:
+    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         await asyncio.sleep(0)
-        judged = next(one for one in kept().news["broken"] if isinstance(one, Judged))
-        yield (Judged(replace(judged.outcome, slug=self._slug)),)
+        judged = next(one for one in load_recorded_runs().news["broken"] if isinstance(one, RunFinished))
+        yield (RunFinished(replace(judged.outcome, slug=self._slug)),)
 
     async def close(self) -> None:
         pass

@@ -19,8 +19,8 @@ from cluster.session.playback import Playback
 from cluster.session.recorded import MAGIC, with_checksum
 from cluster.session.recording import Recording
 from cluster.telemetry import events as e
-from cluster.telemetry.control import Heard, History, HistoryLine
-from tests.tui.every_screen import SIZES, memory_bytes, played
+from cluster.telemetry.control import EventBatch, History, HistoryLine
+from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback
 from tui.cli import run
 
 SAMPLE = Path(__file__).parents[1] / "released" / "dcd1897" / "recording-1.flt"
@@ -28,7 +28,7 @@ MEMORY_BYTES_MAX = 64 * 1024 * 1024
 
 
 def write_recording(path: Path, batches: list[list[e.Event]]) -> Path:
-    path.write_bytes(MAGIC + b"".join(with_checksum(CONTROL.encode(Heard(tuple(batch)))) for batch in batches))
+    path.write_bytes(MAGIC + b"".join(with_checksum(CONTROL.encode(EventBatch(tuple(batch)))) for batch in batches))
     return path
 
 
@@ -38,7 +38,7 @@ def play_and_report(path: Path, size: tuple[int, int]) -> str:
         playback = Playback.open(str(path))
     except UsageError as error:
         return str(error)
-    played(playback, size)
+    render_playback(playback, size)
     return playback.note
 
 
@@ -107,13 +107,13 @@ def test_corruption_is_reported_and_the_rest_is_played(tmp_path: Path, seeds: in
     whole = write_recording(
         tmp_path / "whole.flt", [list(events()[at : at + 20]) for at in range(0, len(events()), 20)]
     ).read_bytes()
-    path, before = tmp_path / "damaged.flt", memory_bytes()
+    path, before = tmp_path / "damaged.flt", peak_rss_bytes()
     for seed in range(seeds):
         rng = random.Random(seed)
         data = rng.choice((flip_bit, delete_span, zero_span, duplicate_span, swap_spans))(whole, rng)
         path.write_bytes(data)
         assert bool(play_and_report(path, SIZES[seed % len(SIZES)])) == (data != whole), seed
-    assert memory_bytes() - before < MEMORY_BYTES_MAX
+    assert peak_rss_bytes() - before < MEMORY_BYTES_MAX
 
 
 # ---- valid frames with extreme values -------------------------------------------------------------------------------
@@ -176,19 +176,19 @@ KINDS = {type(event).__name__: place for place, event in enumerate(events())}
     "kind", [pytest.param(kind, marks=[pytest.mark.slow] * (kind not in DEFAULT_KINDS)) for kind in KINDS]
 )
 def test_event_with_extreme_values_is_played_or_reported_as_damage(tmp_path: Path, kind: str) -> None:
-    place, path, before = KINDS[kind], tmp_path / "absurd.flt", memory_bytes()
+    place, path, before = KINDS[kind], tmp_path / "absurd.flt", peak_rss_bytes()
     original = events()
     for number, event in enumerate(mutate_fields(original[place])):
         write_recording(
             path, [batch for batch in (list(original[:place]), [event], list(original[place + 1 :])) if batch]
         )
         assert play_and_report(path, SIZES[number % len(SIZES)]).count("damaged") <= 1, event
-    assert memory_bytes() - before < MEMORY_BYTES_MAX
+    assert peak_rss_bytes() - before < MEMORY_BYTES_MAX
 
 
 def test_history_with_extreme_values_is_checked_or_rejected(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     recording, path = Recording(str(SAMPLE)), tmp_path / "absurd.flt"
-    lines, header = list(recording.history()), with_checksum(CONTROL.encode(Heard(events()[:2])))
+    lines, header = list(recording.history()), with_checksum(CONTROL.encode(EventBatch(events()[:2])))
     recording.close()
     assert lines
     for place in range(2):  # an invocation and a response

@@ -10,18 +10,18 @@ from types import SimpleNamespace
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import cards, entry, load
+from scenarios.catalog import entry, load, load_specs
 from scenarios.verdict import judging
-from scenarios.watch.demo import number_of
+from scenarios.watch.demo import headline_number
 from scenarios.watch.fold import fold_all
-from scenarios.watch.opening import told_of
+from scenarios.watch.opening import load_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tests.tui import incident_views
 from tests.tui.builders import MODES
-from tui.modes.incidents.panes.values import counter_sign_and_style, sign_and_style
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -43,14 +43,16 @@ def reword_verdict(run_dir):
 
 
 def styles(run):
-    cells = {(name, i): sign_and_style(run, name, i) for name, row in run.rows.items() for i in row}
-    return cells, [counter_sign_and_style(run, i) for i in range(len(run.counters))]
+    cells = {(name, i): glyph_and_style(run, name, i) for name, row in run.rows.items() for i in row}
+    return cells, [counter_glyph_and_style(run, i) for i in range(len(run.counters))]
 
 
 def marked_rows(card, run_dir):
     """Return the names of the table's rows that are marked as part of a violation."""
-    run = fold_all(RunView(), told_of(card, run_dir))
-    rows = MODES.load_selector("broken")(IncidentView(card=card_of(entry(SLUG)), runs={"broken": run}), UI, 100, 30)
+    run = fold_all(RunView(), load_updates(card, run_dir))
+    rows = MODES.load_selector("broken")(
+        IncidentView(card=build_incident_card(entry(SLUG)), runs={"broken": run}), UI, 100, 30
+    )
     lines = ["".join(text for text, _ in row) for row in rows]
     return [name for name in run.rows if any(line.startswith(f"✖{name} ") for line in lines)]
 
@@ -65,7 +67,7 @@ def test_cells_keep_their_style_when_the_spec_is_reworded(scene, monkeypatch):
     assert styles(after) == styles(before)
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_stages_that_are_compared_declare_a_value(card):
     columns = (*card.view.column, *card.view.counter)
     referenced = {column.same_as for column in columns} | (
@@ -85,14 +87,14 @@ def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(m
     before = incident_views.run_of("gossip-storm", lines, 10)
     reword_specs(monkeypatch)
     after = incident_views.run_of("gossip-storm", lines, 10)
-    assert number_of(after, reworded_card("gossip-storm").demo.counter) == 12
+    assert headline_number(after, reworded_card("gossip-storm").demo.counter) == 12
     assert styles(after) == styles(before)
 
 
 def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    judging.seal(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
+    judging.write_verdict(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
     assert marked_rows(load(SLUG).card, run_dir) == [never_charged]
     reword_verdict(run_dir)
     assert marked_rows(reworded_card(SLUG), run_dir) == [never_charged]
@@ -101,7 +103,7 @@ def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
 def test_verdict_without_subjects_marks_the_row_that_its_text_names(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    judging.seal(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
+    judging.write_verdict(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
     path = run_dir / judging.VERDICT
     verdict = json.loads(path.read_text())
     verdict["outcome"]["violations"]["evidence"] = [
@@ -119,9 +121,9 @@ def test_released_run_keeps_its_verdict_and_styles_after_rewording(
     with tarfile.open(archive) as files:
         files.extractall(tmp_path, filter="data")
     run_dir = tmp_path / f"run-{side}"
-    before = fold_all(RunView(), told_of(load(SLUG).card, run_dir))
+    before = fold_all(RunView(), load_updates(load(SLUG).card, run_dir))
     reword_verdict(run_dir)
     monkeypatch.setattr(judging, "load", lambda slug: replace(load(slug), card=reworded_card(slug)))
     outcome = judging.verify(run_dir)
     assert (outcome.verdict, outcome.violations.count) == (verdict, count)
-    assert styles(fold_all(RunView(), told_of(reworded_card(SLUG), run_dir))) == styles(before)
+    assert styles(fold_all(RunView(), load_updates(reworded_card(SLUG), run_dir))) == styles(before)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 
-class Due:
+class VirtualTimer:
     def __init__(self, at_s: float, callback: Callable[[], None]) -> None:
         self.at_s, self.callback, self.cancelled = at_s, callback, False
 
@@ -18,13 +18,13 @@ class VirtualTime:
 
     def __init__(self) -> None:
         self.now_s = 100.0
-        self.due: list[Due] = []
+        self.due: list[VirtualTimer] = []
 
     def time(self) -> float:
         return self.now_s
 
-    def call_later(self, delay: float, callback: Callable[[], None], /) -> Due:
-        due = Due(self.now_s + delay, callback)
+    def call_later(self, delay: float, callback: Callable[[], None], /) -> VirtualTimer:
+        due = VirtualTimer(self.now_s + delay, callback)
         self.due.append(due)
         return due
 

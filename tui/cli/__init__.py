@@ -23,12 +23,12 @@ import click
 
 from cluster import __version__
 from cluster.core.errors import EnvironmentFailed, FaultlineError, UsageError
-from cluster.processes.limits import refusal
+from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import IS_WINDOWS
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, complain, report_internal_error
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, print_error, report_internal_error
 from tui.cli.help_lines import HelpContext
-from tui.cli.typed_commands import as_typed
+from tui.cli.typed_commands import with_launcher_name
 
 EXAMPLES = """\b
 Examples:
@@ -89,7 +89,7 @@ SECTIONS = {
 _EXPECTED = (FaultlineError, OSError, KeyboardInterrupt, click.ClickException, click.Abort)
 
 
-class Commands(click.Group):
+class LazyCommandGroup(click.Group):
     """A group that imports `command` from `tui.cli.<name>` on demand, so that `--help` does not import Textual."""
 
     context_class = HelpContext
@@ -105,12 +105,12 @@ class Commands(click.Group):
             return None
         command = importlib.import_module(f"tui.cli.{cmd_name}").command
         assert isinstance(command, click.Command)
-        command.epilog = as_typed(command.epilog or "")
+        command.epilog = with_launcher_name(command.epilog or "")
         command.context_class = HelpContext
         return command
 
     def format_epilog(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        self.epilog = as_typed(self.epilog or "")
+        self.epilog = with_launcher_name(self.epilog or "")
         super().format_epilog(ctx, formatter)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
@@ -139,7 +139,7 @@ class Commands(click.Group):
         return super().parse_args(ctx, args)
 
 
-@click.group(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)
+@click.group(cls=LazyCommandGroup, context_settings={"help_option_names": ["-h", "--help"]}, epilog=EXAMPLES)
 @click.version_option(__version__, prog_name="faultline")
 def faultline() -> None:
     """A terminal chaos lab for distributed systems: run a real cluster, inject faults, and watch it react."""
@@ -157,11 +157,11 @@ def main() -> None:
     try:
         sys.stdout.flush()
     except OSError as error:  # the reader closed the pipe; redirect so that the error is not repeated at exit
-        code = complain(f"standard output: {error.strerror}", ENVIRONMENT)
+        code = print_error(f"standard output: {error.strerror}", ENVIRONMENT)
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
     if output.lost:
         otherwise = "" if code == ENVIRONMENT else f" (the exit code would have been {code})"
-        code = complain(f"standard output: {output.lost}{otherwise}", ENVIRONMENT)
+        code = print_error(f"standard output: {output.lost}{otherwise}", ENVIRONMENT)
     sys.exit(code)
 
 
@@ -192,33 +192,33 @@ def run(arguments: list[str]) -> int:
 def _run_command(arguments: list[str]) -> int:
     """Run one command line, and turn each expected failure into its message and exit code."""
     if IS_WINDOWS:
-        return complain("native Windows is not supported: use WSL 2", ENVIRONMENT)
+        return print_error("native Windows is not supported: use WSL 2", ENVIRONMENT)
     try:
         _check_dashes(arguments)
         result = _invoke(arguments)
     except click.ClickException as error:
-        return complain(f"{error.format_message()} (try faultline --help)", USAGE)
+        return print_error(f"{error.format_message()} (try faultline --help)", USAGE)
     except (click.Abort, KeyboardInterrupt):
         return INTERRUPTED
     except UsageError as error:
-        return complain(str(error), USAGE)
+        return print_error(str(error), USAGE)
     except EnvironmentFailed as error:
-        return complain(str(error), ENVIRONMENT)
+        return print_error(str(error), ENVIRONMENT)
     except SystemExit as error:
         # Click exits with 0 after shell completion, and with 1 on a broken pipe. Here 1 would mean a violation.
         return ENVIRONMENT if error.code else GOOD
     except OSError as error:
         message = ": ".join(filter(None, (str(error.filename or ""), error.strerror))) or str(error)
         _silence_cleanup_warnings()
-        return complain(refusal(error) or message, ENVIRONMENT)
+        return print_error(describe_limit_error(error) or message, ENVIRONMENT)
     except RuntimeError as error:
-        if not refusal(error):
+        if not describe_limit_error(error):
             raise
-        return complain(refusal(error), ENVIRONMENT)
+        return print_error(describe_limit_error(error), ENVIRONMENT)
     except FaultlineError as error:
-        return complain(str(error), ENVIRONMENT)
+        return print_error(str(error), ENVIRONMENT)
     except UnicodeEncodeError as error:  # an undecodable file name cannot be written to a JSON document
-        return complain(f"{error.object!a} is not valid UTF-8", USAGE)
+        return print_error(f"{error.object!a} is not valid UTF-8", USAGE)
     return result if isinstance(result, int) else 0
 
 
@@ -242,7 +242,7 @@ def _invoke(arguments: list[str]) -> object:
     try:
         return faultline.main(arguments, prog_name="faultline", standalone_mode=False)
     except BaseExceptionGroup as group:
-        expected, defects = group.split(lambda error: isinstance(error, _EXPECTED) or bool(refusal(error)))
+        expected, defects = group.split(lambda error: isinstance(error, _EXPECTED) or bool(describe_limit_error(error)))
         if expected is None or defects is not None:
             raise defects or group from None
         first: BaseException = expected

@@ -15,11 +15,11 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone, Event
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
-from tui.modes.lab.panes.plain_text import ended, plain
+from tui.modes.lab.panes.plain_text import plain, with_full_stop
 from tui.modes.lab.panes.recent_events import just_now
 
 SETTLED_US: Micros = 300 * MS  # a state is announced once it has lasted this long
-LATE_US: Micros = 2 * SECOND  # if the state keeps changing, the current one is announced after this delay
+MAX_DELAY_US: Micros = 2 * SECOND  # if the state keeps changing, the current one is announced after this delay
 OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.MISSED: "Missed",
     CommandOutcome.FAILED: "Failed",
@@ -34,7 +34,7 @@ _END_REASON_LABELS = {
 }
 
 
-def answers(batch: Iterable[Event], seat: str) -> list[str]:
+def describe_command_results(batch: Iterable[Event], seat: str) -> list[str]:
     """Describe the results of the commands that client `seat` sent. New faults are left to the `Announcer`."""
     lines = []
     for done in (event for event in batch if isinstance(event, CommandDone) and event.seat == seat):
@@ -73,14 +73,14 @@ class Announcer:
         )
         self._new_fault_ids: list[int] = []  # ids of the faults announced since the last sentence
 
-    def news(self, view: ClusterView, at_us: Micros) -> list[str]:
+    def poll(self, view: ClusterView, at_us: Micros) -> list[str]:
         lines = self._fault_announcements(view)
         if (past := just_now(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
         self._last_just_now = past or self._last_just_now
         return [plain(line) for line in [*lines, *self._settled_sentence(view, at_us)]]
 
-    def told(self, view: ClusterView) -> None:
+    def mark_announced(self, view: ClusterView) -> None:
         """Record that the user has requested the current status, so that it is not announced again."""
         self._announced = situation(view)
         self._pending = None
@@ -113,11 +113,13 @@ class Announcer:
             self._pending = current
             self._pending_since_us = at_us
         last = view.frozen or view.closed  # no further events will arrive
-        if not last and at_us - self._pending_since_us < SETTLED_US and at_us - self._changed_us < LATE_US:
+        if not last and at_us - self._pending_since_us < SETTLED_US and at_us - self._changed_us < MAX_DELAY_US:
             return []
         self._announced = current
         self._pending = None
         text = sentence_for_listener(view, self._new_fault_ids)
         _, hint = sentence_and_hint(view)
         self._new_fault_ids = []
-        return [f"{ended(text)} {hint.command}" if hint is not None and self._advises else ended(text)]
+        return [
+            f"{with_full_stop(text)} {hint.command}" if hint is not None and self._advises else with_full_stop(text)
+        ]

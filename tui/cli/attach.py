@@ -31,7 +31,7 @@ def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, asci
     listed.
     """
     from cluster.processes.rundir import base_dir, find, other_bases, running
-    from tui.cli.dashboard import end_lab, need_terminal, only_lines, run_attached
+    from tui.cli.dashboard import is_dumb_terminal, require_terminal, run_attached, stop_lab
 
     base = base_dir()
     others = [*other_bases(base)]
@@ -40,12 +40,12 @@ def command(run: str, observe: bool, end_it: bool, lines: bool, theme: str, asci
         raise UsageError("\n".join((f"several labs are running; {how}:", *asyncio.run(_list_labs(labs)))))
     chosen = find(base, run, others, numbered=not end_it)
     if end_it:
-        return end_lab(str(chosen))
-    if lines or only_lines():
+        return stop_lab(str(chosen))
+    if lines or is_dumb_terminal():
         from tui.cli.lines import attach_lines
 
         return attach_lines(str(chosen), observe=observe)
-    need_terminal()
+    require_terminal()
     return run_attached(str(chosen), observe=observe, theme=theme, ascii_only=ascii_only)
 
 
@@ -62,11 +62,11 @@ async def _list_labs(labs: Sequence[Path]) -> list[str]:
 async def _fetch_status(lab: Path) -> str:
     """Attach briefly as an observer and return the lab's one-line status."""
     from cluster.session.live import LiveSession
-    from tui.cli.summary import at_a_glance
+    from tui.cli.summary import format_lab_status
 
     try:
         session = await LiveSession.attach(lab, observer=True)
     except EnvironmentFailed:
         return "not responding"
     await session.close()
-    return at_a_glance(session.initial)
+    return format_lab_status(session.initial)

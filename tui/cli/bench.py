@@ -21,7 +21,7 @@ from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD
 
 
-def kinds() -> list[str]:
+def benchmark_names() -> list[str]:
     """Return the names of the available benchmarks."""
     import tui.tools.bench.suites
 
@@ -32,16 +32,16 @@ def _load(kind: str) -> ModuleType:
     return importlib.import_module(f"tui.tools.bench.suites.{kind}")
 
 
-class Kinds(click.Group):
+class BenchmarkGroup(click.Group):
     """A group with one subcommand per benchmark module, built from the module's `PARAMETERS` and docstring."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return kinds()
+        return benchmark_names()
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        if cmd_name not in kinds():
+        if cmd_name not in benchmark_names():
             raise UsageError(
-                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, kinds())} (see faultline bench --help)"
+                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, benchmark_names())} (see faultline bench --help)"
             )
         kind = _load(cmd_name)
         as_json = click.Option(["--json", "as_json"], is_flag=True, help="Print the report as JSON.")
@@ -52,17 +52,17 @@ class Kinds(click.Group):
         return click.Command(cmd_name, callback=run, params=[*kind.PARAMETERS, as_json], help=kind.__doc__)
 
 
-@click.command("bench", cls=Kinds)
+@click.command("bench", cls=BenchmarkGroup)
 def command() -> None:
     """Run benchmarks on this machine."""
 
 
 def _run(name: str, kind: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
-    from tui.tools.bench.machine import machine, machine_line
+    from tui.tools.bench.machine import describe_machine, machine_line
 
     # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    host = machine()
+    host = describe_machine()
     report = kind.measure(_print_progress, **parameters)
     targets = [target.document() for target in report.targets]
     if as_json:

@@ -14,22 +14,22 @@ from typing import Any, NamedTuple
 import click
 import msgspec
 
-from cluster.check.formats import FORMATS, detected_format, entries, jsonl
+from cluster.check.formats import FORMATS, detect_format, entries, jsonl
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.line_limits import LineLimits
-from cluster.check.initial_values import UNSTATED, said
-from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX, judge
+from cluster.check.initial_values import UNSTATED, parse_initial_value
+from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX, check_history
 from cluster.check.models import State
-from cluster.check.operations import MODELS, Operations, operations_in_order, operations_of_entries
-from cluster.check.witness import witness
+from cluster.check.operations import MODELS, Operations, build_operations, build_operations_streaming
+from cluster.check.witness import build_witness
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.session.recorded import MARK
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.input_limits import HISTORY_BYTES_MAX
-from cluster.text.plaintext import NotText, seen, text_of
+from cluster.text.plaintext import TextDecodeError, decode_text, mask_controls
 from tui.cli.check_progress import Progress
-from tui.cli.check_report import document, explanation, verdict
-from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, complain
+from tui.cli.check_report import build_json_report, format_details, format_verdict
+from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
 from tui.cli.witness_picture import WIDTH
 
 EXIT = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
@@ -128,7 +128,12 @@ def command(
 ) -> int:
     """Check client histories for linearizability."""
     options = CheckOptions(
-        model or "", name or "", steps, UNSTATED if initial is None else said(initial), as_json, len(histories) > 1
+        model or "",
+        name or "",
+        steps,
+        UNSTATED if initial is None else parse_initial_value(initial),
+        as_json,
+        len(histories) > 1,
     )
     if len(histories) == 1:
         code, report = _check_and_print(histories[0], options)
@@ -141,7 +146,7 @@ def command(
         try:
             code, report = _check_and_print(history, options)
         except UsageError as refused:
-            code = complain(str(refused), USAGE)
+            code = print_error(str(refused), USAGE)
             report = {"verdict": "malformed", "error": str(refused)}
         codes.append(code)
         documents.append({"history": history, **report})
@@ -183,8 +188,8 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
             operations, recorded = _load_operations(history, options, progress)
         # A lab begins with an empty store.
         initial = None if recorded and options.initial == UNSTATED else options.initial
-        result = judge(operations, options.steps, initial, progress.judging(operations.count))
-    except (Malformed, NotText) as refused:
+        result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
+    except (Malformed, TextDecodeError) as refused:
         raise UsageError(f"{where}:{refused.line}: {refused.reason}") from None
     except MemoryError:
         raise EnvironmentFailed(f"{where}: not enough memory to check this history") from None
@@ -192,14 +197,16 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
         progress.end()
     ms = round((time.perf_counter() - started) * 1_000, 3)
     if not options.as_json:
-        print(seen(verdict(where, operations, result, ms)), flush=True)
-    found = [witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
+        print(mask_controls(format_verdict(where, operations, result, ms)), flush=True)
+    found = [build_witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
     if not options.as_json:
-        lines = explanation(operations, result, found, _width(), options.others)
+        lines = format_details(operations, result, found, _width(), options.others)
         if lines and options.others:
             lines.append("")
-        print("".join(f"{seen(line)}\n" for line in lines), end="", flush=True)
-    return EXIT.get(result.verdict, UNKNOWN), document(operations, result, found, ms) if options.as_json else {}
+        print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
+    return EXIT.get(result.verdict, UNKNOWN), build_json_report(
+        operations, result, found, ms
+    ) if options.as_json else {}
 
 
 @contextmanager
@@ -227,12 +234,12 @@ def _load_operations(history: str, options: CheckOptions, progress: Progress) ->
     skipped = SkipReasons()
     found, recorded = _read_entries(history, options.format, skipped)
     if not recorded and Path(history).is_file():  # a regular file can be reread if the fast path fails
-        operations = operations_in_order(progress.reading(found), options.model, skipped)
+        operations = build_operations_streaming(progress.track_reading(found), options.model, skipped)
         if operations is not None:
             return operations, recorded
         skipped = SkipReasons()
         found, _ = _read_entries(history, options.format, skipped)
-    return operations_of_entries(progress.reading(found), options.model, skipped), recorded
+    return build_operations(progress.track_reading(found), options.model, skipped), recorded
 
 
 def _read_entries(history: str, name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
@@ -258,11 +265,11 @@ def _decode(data: bytes, name: str) -> str:
     The log parser still rejects invalid bytes inside an operation.
     """
     try:
-        return text_of(data)
-    except NotText:
-        text = text_of(data, strays=True)
+        return decode_text(data)
+    except TextDecodeError:
+        text = decode_text(data, strays=True)
         with suppress(Malformed):
-            if (name or detected_format(text)) == "jepsen-log":
+            if (name or detect_format(text)) == "jepsen-log":
                 return text
         raise
 

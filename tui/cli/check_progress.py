@@ -31,7 +31,7 @@ class Progress:
         self._next_s = clock() + (QUIET_S if self._is_terminal else _LINES_EVERY_S)
         self._line_shown = False
 
-    def reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
+    def track_reading(self, entries: Iterator[HistoryEntry]) -> Iterator[HistoryEntry]:
         """Yield `entries` unchanged while reporting how many have been read."""
         count = 0
         for count, entry in enumerate(entries, 1):
@@ -41,7 +41,7 @@ class Progress:
         if count > _RECORDS_PER_CHECK:
             self._report(f"{count:,} records read, sorting")
 
-    def judging(self, operations: int) -> Callable[[int, int], None]:
+    def checker_callback(self, operations: int) -> Callable[[int, int], None]:
         """Return the checker's progress callback, which takes the operations checked and the search steps so far."""
 
         def report(checked: int, steps: int) -> None:

@@ -6,12 +6,19 @@ import shlex
 from typing import Any
 
 from cluster.check.excerpt import observed_value
-from cluster.check.judge import Judgement
+from cluster.check.judge import HistoryResult
 from cluster.check.models import State
 from cluster.check.operations import Operations
 from cluster.check.reasons import FAILED, INITIAL, LATER, OVERWRITTEN, UNWRITTEN, Reason
 from cluster.check.witness import Witness
-from tui.cli.witness_picture import WIDTH, did, either, picture, value_in_words, wrapped
+from tui.cli.witness_picture import (
+    WIDTH,
+    describe_operation,
+    draw_witness,
+    format_alternatives,
+    format_value,
+    wrap_to_width,
+)
 
 _UNDECIDED_SHOWN = 5
 # Display names for the keys of `passed_over`, which the JSON report keeps.
@@ -30,7 +37,7 @@ _SEPARATE_FILES_HINT = (
 )
 
 
-def verdict(where: str, operations: Operations, judgement: Judgement, ms: float) -> str:
+def format_verdict(where: str, operations: Operations, judgement: HistoryResult, ms: float) -> str:
     """Format the first line of the report: the verdict and the size of the history."""
     took = f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1_000:.0f} s"
     size = f"{_format_count(operations.count, 'operation')} on {_format_count(len(operations.by_key), 'key')}"
@@ -42,8 +49,8 @@ def _format_count(count: int, what: str) -> str:
     return f"{count} {what}" if count == 1 else f"{count:,} {what}s"
 
 
-def explanation(
-    operations: Operations, judgement: Judgement, found: list[Witness], width: int = WIDTH, of_several: bool = False
+def format_details(
+    operations: Operations, judgement: HistoryResult, found: list[Witness], width: int = WIDTH, of_several: bool = False
 ) -> list[str]:
     """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
 
@@ -52,21 +59,21 @@ def explanation(
     lines = []
     for witness in found:
         parts = (
-            wrapped(_SEPARATE_FILES_HINT, width)
+            wrap_to_width(_SEPARATE_FILES_HINT, width)
             if of_several and witness.reason and witness.reason.kind == UNWRITTEN
             else []
         )
-        lines += ["", *_headline(witness, width), *parts, "", *picture(witness, width)]
+        lines += ["", *_headline(witness, width), *parts, "", *draw_witness(witness, width)]
     others = [finding.key or "the register" for finding in judgement.findings[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
-        lines += ["", *wrapped(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
+        lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
     lines += _undecided_lines(operations, judgement, width)
     if operations.passed_over:
         skipped = ", ".join(
             f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items()
         )
-        lines += wrapped(f"skipped: {skipped}", width)
+        lines += wrap_to_width(f"skipped: {skipped}", width)
     return lines
 
 
@@ -81,16 +88,19 @@ def _headline(witness: Witness, width: int) -> list[str]:
     seen = ", whose effect was observed," if operation.outcome == "fail" else ""
     because = f": {_describe_reason(witness.reason)}" if witness.reason else ""
     return [
-        *wrapped(f"{key}{did(culprit)} by process {operation.process}{at}{seen} cannot be linearized{because}", width),
-        *(wrapped(_FAIL_HINT, width) if witness.reason and witness.reason.kind == FAILED else ()),
-        *wrapped(f"{_initial_value_note(witness)}{_omission_note(witness)}", width),
+        *wrap_to_width(
+            f"{key}{describe_operation(culprit)} by process {operation.process}{at}{seen} cannot be linearized{because}",
+            width,
+        ),
+        *(wrap_to_width(_FAIL_HINT, width) if witness.reason and witness.reason.kind == FAILED else ()),
+        *wrap_to_width(f"{_initial_value_note(witness)}{_omission_note(witness)}", width),
     ]
 
 
 def _initial_value_note(witness: Witness) -> str:
     if witness.reason is not None and witness.reason.kind == INITIAL:
         return "no single initial value explains both operations"
-    return f"value at the start of the diagram: {value_in_words(witness.before)}"
+    return f"value at the start of the diagram: {format_value(witness.before)}"
 
 
 def _omission_note(witness: Witness) -> str:
@@ -106,16 +116,16 @@ def _omission_note(witness: Witness) -> str:
 
 
 def _describe_reason(reason: Reason) -> str:
-    value = value_in_words(reason.value)
+    value = format_value(reason.value)
     operation = reason.operation
     if operation is None:
         return "no operation had deleted the value" if reason.value is None else f"no operation wrote {value}"
     if reason.kind == INITIAL:
         other = f"the {operation.said} by process {operation.process} (line {operation.line})"
-        other_value = value_in_words(observed_value(operation))
+        other_value = format_value(observed_value(operation))
         return f"it needs the initial value {value}, but {other} needs the initial value {other_value}"
     if reason.kind == OVERWRITTEN:
-        new = "a delete" if operation.value is None else value_in_words(operation.value)
+        new = "a delete" if operation.value is None else format_value(operation.value)
         return f"{new} had replaced {value} before this operation started (line {operation.line})"
     what = f"{value} was written only by process {operation.process}"
     if reason.kind == FAILED:
@@ -127,11 +137,11 @@ def _describe_reason(reason: Reason) -> str:
 # ---- undecided keys -------------------------------------------------------------------------------------------------
 
 
-def _undecided_lines(operations: Operations, judgement: Judgement, width: int) -> list[str]:
+def _undecided_lines(operations: Operations, judgement: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
     others = {key: why for key, why in judgement.undecided.items() if key not in judgement.first_values}
     for key, why in list(others.items())[:_UNDECIDED_SHOWN]:
-        lines += wrapped(f"undecided: {key or 'the register'}: {why}", width)
+        lines += wrap_to_width(f"undecided: {key or 'the register'}: {why}", width)
     if len(others) > _UNDECIDED_SHOWN:
         lines.append(f"undecided: {len(others) - _UNDECIDED_SHOWN} more")
     if not operations.completed:
@@ -146,9 +156,9 @@ def _initial_value_lines(found: dict[str, tuple[State, ...]], keys: int, width: 
     lines = [""]
     for key, values in list(found.items())[:_UNDECIDED_SHOWN]:
         which = f"key {key}" if key else "the register"
-        lines += wrapped(
+        lines += wrap_to_width(
             f"the verdict for {which} depends on its unknown initial value: "
-            f"linearizable if that value was {either(values)}",
+            f"linearizable if that value was {format_alternatives(values)}",
             width,
         )
     if len(found) > _UNDECIDED_SHOWN:
@@ -160,13 +170,15 @@ def _initial_value_lines(found: dict[str, tuple[State, ...]], keys: int, width: 
     if common is not None:
         subject = "every key" if keys > 1 else "the key"
         advice = f"pass `--initial {shlex.quote(common)}` if {subject} started with that value; {advice}"
-    return [*lines, *wrapped(advice, width)]
+    return [*lines, *wrap_to_width(advice, width)]
 
 
 # ---- JSON -----------------------------------------------------------------------------------------------------------
 
 
-def document(operations: Operations, judgement: Judgement, found: list[Witness], ms: float) -> dict[str, Any]:
+def build_json_report(
+    operations: Operations, judgement: HistoryResult, found: list[Witness], ms: float
+) -> dict[str, Any]:
     return {
         "verdict": judgement.verdict,
         "model": operations.model,

@@ -33,7 +33,8 @@ def command(take_away: bool, as_json: bool) -> int:
 
     if take_away:
         print(
-            "compiled modules removed" if remove(native.place()) else "no compiled modules to remove", file=sys.stderr
+            "compiled modules removed" if remove(native.build_directory()) else "no compiled modules to remove",
+            file=sys.stderr,
         )
         return GOOD
     done = compile_modules(lambda line: print(f"faultline: {line}", file=sys.stderr, flush=True))

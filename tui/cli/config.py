@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
-from tui.cli.exits import GOOD, USAGE, complain
-from tui.cli.typed_commands import as_typed
+from tui.cli.exits import GOOD, USAGE, print_error
+from tui.cli.typed_commands import with_launcher_name
 
 EPILOG = """\b
 Settings in config.toml, with their defaults:
@@ -29,14 +29,14 @@ def command() -> int:
     import os
 
     from tui.cli.places import config_file, state_home
-    from tui.shell.config import merged_config
+    from tui.shell.config import load_config
 
     file = config_file()
-    config = merged_config({}, os.environ, file, state_home())
+    config = load_config({}, os.environ, file, state_home())
     for name, value in config.values.items():
         click.echo(f"{name:<10} {value.text:<16} {value.source}")
     if file is not None and not file.exists():
-        click.echo(as_typed(f"{file} does not exist\nsee `faultline config --help` for its format"))
+        click.echo(with_launcher_name(f"{file} does not exist\nsee `faultline config --help` for its format"))
     for complaint in config.complaints:
-        complain(complaint, USAGE)
+        print_error(complaint, USAGE)
     return USAGE if config.complaints else GOOD

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 
-def left_out(damage: Sequence[str], last: int, last_seen: int) -> list[str]:
+def describe_log_damage(damage: Sequence[str], last: int, last_seen: int) -> list[str]:
     """Return one line per damaged location and one for the lost entries. `last` is the last index that was kept."""
     lines = [f"log damaged; discarded everything from: {place}" for place in damage]
     if last_seen > last:

@@ -24,12 +24,12 @@ from cluster.telemetry.control import LabSpec
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, TRACEBACK_HINT, TRACEBACK_VARIABLE, with_whole_words
-from tui.cli.first_rows import FirstRows
-from tui.cli.garbage import collect_while_quiet
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
+from tui.cli.first_rows import Splash
+from tui.cli.garbage import collect_when_idle
 from tui.cli.places import config_file, runs_home, state_home
-from tui.cli.script_player import Steps, derive_interactive_verdict, play_once_ready
-from tui.cli.typed_commands import as_typed
+from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
+from tui.cli.typed_commands import with_launcher_name
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.lab.state import LabState
 from tui.modes.registry import load_modes
@@ -44,22 +44,22 @@ os.environ.setdefault("TEXTUAL_FPS", "120")
 # Input and output have their own threads. With the default of 5 ms, each would wait that long for a busy main thread.
 SWITCH_INTERVAL_S = 0.0005
 # Garbage collection stays off for this long: startup creates no garbage, and the first frame is drawn by then.
-FIRST_PICTURE_WITHIN_S = 1.0
-UNDRAWABLE = ("dumb", "unknown")  # TERM values of terminals without cursor addressing
+GC_START_DELAY_S = 1.0
+DUMB_TERMINALS = ("dumb", "unknown")  # TERM values of terminals without cursor addressing
 
 
-def only_lines() -> bool:
+def is_dumb_terminal() -> bool:
     """Return whether the user is at a terminal that can only print lines of text."""
-    return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") in UNDRAWABLE
+    return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") in DUMB_TERMINALS
 
 
-def need_terminal() -> None:
+def require_terminal() -> None:
     """Raise `EnvironmentFailed` unless the terminal can show the dashboard. Also unset COLUMNS and LINES."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise EnvironmentFailed("the dashboard needs a terminal (to run without one: faultline live --headless)")
     for name in ("COLUMNS", "LINES"):  # if exported, they would override the size after every resize
         os.environ.pop(name, None)
-    if os.environ.get("TERM") in UNDRAWABLE:
+    if os.environ.get("TERM") in DUMB_TERMINALS:
         raise EnvironmentFailed(
             f"the dashboard does not support TERM={os.environ['TERM']} (to run without it: faultline live --headless)"
         )
@@ -72,7 +72,7 @@ def run_dashboard(spec: LabSpec, steps: Steps, *, theme: str, ascii_only: bool, 
             os.dup2(os.open("/dev/tty", os.O_RDWR), 0)
         except OSError as error:
             raise EnvironmentFailed(f"cannot open the terminal: {error.strerror}") from error
-    need_terminal()
+    require_terminal()
     return asyncio.run(_open_and_show(spec, steps, theme, ascii_only))
 
 
@@ -81,12 +81,12 @@ def run_attached(run_dir: str, *, observe: bool, theme: str, ascii_only: bool) -
     return asyncio.run(_attach_and_show(run_dir, observe, theme, ascii_only))
 
 
-def end_lab(run_dir: str) -> int:
+def stop_lab(run_dir: str) -> int:
     """Stop a running lab, even if other clients are attached."""
     return asyncio.run(_end_lab(run_dir))
 
 
-def show(session: Session, initial: ClusterView, ui: UiState, theme: str) -> int:
+def show_session(session: Session, initial: ClusterView, ui: UiState, theme: str) -> int:
     """Show a session in the dashboard until the user quits. Return the exit code."""
     return asyncio.run(_show(session, initial, ui, theme))
 
@@ -98,8 +98,8 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
     ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
-    with FirstRows(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as first_rows:
-        session.peek(first_rows.hear)
+    with Splash(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as first_rows:
+        session.peek(first_rows.feed)
         await loading
         code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), first_rows)
     _report_if_still_running(session)
@@ -128,20 +128,20 @@ async def _show(
     ui: UiState,
     theme: str,
     script: ScriptTracker | None = None,
-    first_rows: FirstRows | None = None,
+    first_rows: Splash | None = None,
 ) -> int:
     from tui.app import DashboardOptions
 
-    app = configured_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
+    app = build_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
     script = script or ScriptTracker()
     signalled = await run_app(app, session, script, first_rows)
     if ui.mode != "REPLAY":
         from tui.cli.script_report import format_rows, script_rows
-        from tui.cli.summary import farewell  # imported late to keep startup fast
+        from tui.cli.summary import format_exit_summary  # imported late to keep startup fast
 
         for row in format_rows(script_rows(line.document() for line in script.results.snapshot())):
             _print_notice(row)
-        _print_notice(farewell(app.store.view))
+        _print_notice(format_exit_summary(app.store.view))
     if signalled:
         return INTERRUPTED
     if app.lost:
@@ -150,22 +150,22 @@ async def _show(
 
 
 def _draws_ascii(ui: UiState) -> bool:
-    """Resolve the ASCII setting as `configured_app` does, without loading themes."""
-    from tui.shell.config import merged_config
+    """Resolve the ASCII setting as `build_app` does, without loading themes."""
+    from tui.shell.config import load_config
 
-    config = merged_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",))
+    config = load_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",))
     return config.of("signs") == "ascii"
 
 
-def configured_app(
+def build_app(
     session: Session, initial: ClusterView, ui: UiState, theme: str, staging: DashboardOptions
 ) -> FaultlineApp:
     """Build the app from the user's configuration, which command-line options override."""
     from tui.app import FaultlineApp
-    from tui.shell.config import merged_config
+    from tui.shell.config import load_config
 
     home = state_home()
-    config = merged_config({"theme": theme, "signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
+    config = load_config({"theme": theme, "signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
     ui = replace(ui, ascii=config.of("signs") == "ascii", newcomer=config.newcomer, past=config.lines)
     return FaultlineApp(
         session, initial, ui, theme=config.of("theme"), staging=staging._replace(config=config, kept=home)
@@ -173,12 +173,12 @@ def configured_app(
 
 
 async def run_app(
-    app: FaultlineApp, session: Session, script: ScriptTracker | None = None, first_rows: FirstRows | None = None
+    app: FaultlineApp, session: Session, script: ScriptTracker | None = None, first_rows: Splash | None = None
 ) -> list[signal.Signals]:
     """Run the app until it exits, then close it and the session. Return the termination signals received."""
     from rich.console import Console
 
-    from tui.shell.config import keep_lines
+    from tui.shell.config import save_history
     from tui.terminal.driver import TerminalOutputDriver
 
     # Textual catches a handler's exception, prints it to this console, and returns normally with `return_code` set.
@@ -186,21 +186,21 @@ async def run_app(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
     )
     before = app.store.ui.past
-    taken = first_rows.hand_on if first_rows is not None else None
+    taken = first_rows.hand_over if first_rows is not None else None
     # Textual only calls `driver_class`, so a partial can stand in for the class.
     app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.disable()
     loop = asyncio.get_running_loop()
-    loop.call_later(FIRST_PICTURE_WITHIN_S, collect_while_quiet, loop, lambda: app.store.ui)
+    loop.call_later(GC_START_DELAY_S, collect_when_idle, loop, lambda: app.store.ui)
     signalled = _exit_on_signals(app)
     async with asyncio.TaskGroup() as tasks:
-        script_task = tasks.create_task(play_once_ready(app.store, session, script or ScriptTracker()))
+        script_task = tasks.create_task(run_script_when_ready(app.store, session, script or ScriptTracker()))
         try:
             await app.run_async(mouse=app.takes_mouse)
         finally:
             script_task.cancel()
-            keep_lines(state_home(), before, app.store.ui.past)
+            save_history(state_home(), before, app.store.ui.past)
             await app.context.close()
             await session.close()
     for complaint in app.complaints:
@@ -234,4 +234,4 @@ def _report_if_still_running(session: LiveSession) -> None:
 
 def _print_notice(text: str) -> None:
     """Print a message to standard error. Call this only after the terminal has been restored."""
-    print(with_whole_words(f"faultline: {as_typed(text)}"), file=sys.stderr)
+    print(wrap_for_stderr(f"faultline: {with_launcher_name(text)}"), file=sys.stderr)

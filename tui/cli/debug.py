@@ -16,20 +16,20 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script, starts_with
-from tui.cli.debug_lines import answered, drawn_svg
-from tui.cli.debug_live import answer_live
-from tui.cli.debug_screen import has_screen, show, show_live
-from tui.cli.exits import GOOD, complain
-from tui.cli.mistakes import list_if_asked
+from tui.cli.debug_lines import render_svg, run_and_report
+from tui.cli.debug_live import run_live_commands
+from tui.cli.debug_screen import has_screen, show_debugger, show_live_debugger
+from tui.cli.exits import GOOD, print_error
+from tui.cli.mistakes import list_bugs_if_requested
 from tui.option_types import Duration
 
 if TYPE_CHECKING:
-    from cluster.causes.reader import Reader
+    from cluster.causes.reader import ReadOnlyDebugger
     from cluster.session.recording import Recording
 
 _DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
 _FAULT_NAMES = tuple(_DISPLAY_NAMES.get(name, name) for name in FAULTS)
-LINES = """\
+COMMANDS_HELP = """\
   to TARGET              Go to a step (877), message (m906), time (1.2s),
                          end, violation or a PATTERN
   step [N], back [N]     Go forward or back N steps
@@ -49,7 +49,7 @@ LINES = """\
 With --live, faults and drops apply to the running cluster:
   break on PATTERN       Freeze the cluster at every match
   break off              Clear all breakpoints"""
-WHAT = """\
+PATTERNS_HELP = """\
 A PATTERN matches a message or an event:
   RequestVote from n4 to n1, Heartbeat lost, AppendEntries with term > 1
   role leader of n4, term 2, vote, rejected, commit 21 of n1, truncate,
@@ -66,12 +66,12 @@ Examples:
 
 \b
 Commands for --do:
-{LINES}
+{COMMANDS_HELP}
 
 \b
-{WHAT}
+{PATTERNS_HELP}
 """
-HELP = f"{LINES}\n{WHAT}"
+HELP = f"{COMMANDS_HELP}\n{PATTERNS_HELP}"
 
 
 @click.command("debug", epilog=EPILOG)
@@ -98,7 +98,7 @@ HELP = f"{LINES}\n{WHAT}"
     "mistakes",
     multiple=True,
     metavar="BUG",
-    callback=list_if_asked,
+    callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @click.option("--clients", default=0, help="Number of clients.  [default: sampled from the seed]")
@@ -141,17 +141,17 @@ def command(
     if live:
         _reject_options(ctx, "cannot be used with --live", allowed=("live", "for_us", "nodes", "mistakes"))
         if not asked and not as_json and has_screen():
-            return show_live(_build_lab_spec(what, nodes, mistakes), _write, for_us)
-        return answer_live(
+            return show_live_debugger(_build_lab_spec(what, nodes, mistakes), _write, for_us)
+        return run_live_commands(
             _build_lab_spec(what, nodes, mistakes), for_us, _require_commands(asked), HELP, _write, as_json=as_json
         )
     if not what:
         raise UsageError("nothing to debug: give a seed such as 4, a repro, a recording, or --live for a real cluster")
     from cluster.session.recording import Recording
     from cluster.sim.debugger import Debugger
-    from tui.cli.sim import faults_named
+    from tui.cli.sim import parse_fault_kinds
 
-    debugger: Reader[Any]
+    debugger: ReadOnlyDebugger[Any]
     if _is_recording(what):
         _reject_options(ctx, "cannot be used with a recording")
         debugger = _open_recording(Recording(what), what)
@@ -163,7 +163,7 @@ def command(
             seed=int(what),
             nodes=nodes,
             steps=steps,
-            faults=faults_named(faults or default_faults),
+            faults=parse_fault_kinds(faults or default_faults),
             mistakes=mistakes,
             clients=clients,
             calm=calm,
@@ -177,10 +177,10 @@ def command(
         _reject_options(ctx, "cannot be used with a repro, which contains its own settings", allowed=("rerun",))
         source = what
         debugger, warning = _open_repro(what, rerun=rerun)
-    debugger.formats["svg"] = drawn_svg
+    debugger.formats["svg"] = render_svg
     if not asked and not as_json and has_screen():
-        return show(debugger, source, warning)
-    return answered(debugger, _require_commands(asked), what, HELP, as_json=as_json, other=warning)
+        return show_debugger(debugger, source, warning)
+    return run_and_report(debugger, _require_commands(asked), what, HELP, as_json=as_json, other=warning)
 
 
 def _require_commands(asked: tuple[str, ...]) -> tuple[str, ...]:
@@ -205,18 +205,18 @@ def _build_lab_spec(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec
 
 
 def _write(name: str, data: bytes) -> None:
-    from tui.cli.output_files import put_in_place
+    from tui.cli.output_files import write_atomically
 
-    put_in_place(Path(name), data)
+    write_atomically(Path(name), data)
 
 
 def _read_schedule(path: str) -> tuple[str, ...]:
     """Read a fault script and return it as a schedule, timed from the start of the run."""
     from cluster.commands import parse_script
-    from cluster.sim.schedule import written
+    from cluster.sim.schedule import format_timed_command
 
     name, text = read_script(path)
-    return tuple(map(written, parse_script(text, name)))
+    return tuple(map(format_timed_command, parse_script(text, name)))
 
 
 # ---- recordings -----------------------------------------------------------------------------------------------------
@@ -228,18 +228,18 @@ def _is_recording(path: str) -> bool:
     return starts_with(path, MARK)
 
 
-def _open_recording(recording: Recording, path: str) -> Reader[Any]:
+def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
     """Load a recording into a debugger and close it. Raise `UsageError` if it has no messages."""
-    from cluster.causes.reader import Reader
-    from cluster.session.reported import run_of
+    from cluster.causes.reader import ReadOnlyDebugger
+    from cluster.session.reported import load_recorded_run
 
     try:
         if recording.note:
-            complain(recording.note, GOOD)
-        run = run_of(recording)
-        if run.gaps:
-            complain(f"{path}: {run.gaps}", GOOD)
-        return Reader(run, _write)
+            print_error(recording.note, GOOD)
+        run = load_recorded_run(recording)
+        if run.gap_warning:
+            print_error(f"{path}: {run.gap_warning}", GOOD)
+        return ReadOnlyDebugger(run, _write)
     finally:
         recording.close()
 
@@ -247,7 +247,7 @@ def _open_recording(recording: Recording, path: str) -> Reader[Any]:
 # ---- repros ---------------------------------------------------------------------------------------------------------
 
 
-def _open_repro(path: str, *, rerun: bool) -> tuple[Reader[Any], str]:
+def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
     """Open a repro at its violation. Return the debugger, and a warning if the replay differs from the stored run."""
     from cluster.sim.debugger import Debugger
     from cluster.sim.repro import is_same_run, try_replay
@@ -258,7 +258,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[Reader[Any], str]:
     same = is_same_run(repro, outcome)
     shows_recording = not same and not rerun and has_usable_recording(repro)
     warning = "" if same else divergence_note(repro, path, shows_recording=shows_recording)
-    debugger: Reader[Any]
+    debugger: ReadOnlyDebugger[Any]
     if shows_recording:
         debugger = _open_recording(open_stored_recording(repro, path), path)
         has_violation = debugger.run.violation is not None

@@ -21,83 +21,85 @@ from typing import Protocol
 import msgspec
 
 from cluster.causes.export import Export
-from cluster.causes.reader import Answer, Broken, NotReached
-from cluster.causes.story import Story
+from cluster.causes.reader import Answer, NotReached, ViolationEvidence
+from cluster.causes.story import RunTrace
 from cluster.core.errors import UsageError
 from cluster.text.input_files import decompress, read_text, too_large
 from cluster.text.input_limits import SCRIPT_BYTES_MAX
-from cluster.text.plaintext import NotText, is_read_by_line, text_of
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, complain
-from tui.cli.help_lines import folded
-from tui.cli.typed_commands import as_typed
+from cluster.text.plaintext import TextDecodeError, decode_text, is_streamable
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION, print_error
+from tui.cli.help_lines import rewrap_help
+from tui.cli.typed_commands import with_launcher_name
 
 
-class Known(Protocol):
+class RunSummary(Protocol):
     """The part of a run that the report needs: its known length and its violation, if any."""
 
     @property
-    def played(self) -> int: ...
+    def steps_available(self) -> int: ...
     @property
-    def violation(self) -> Broken | None: ...
+    def violation(self) -> ViolationEvidence | None: ...
     @property
-    def broken_at(self) -> int: ...
+    def violation_step(self) -> int: ...
 
 
-class Answering(Protocol):
+class CommandDebugger(Protocol):
     """The interface shared by the simulated, recorded and live debuggers."""
 
     @property
-    def run(self) -> Known: ...
+    def run(self) -> RunSummary: ...
     @property
     def step(self) -> int: ...
     def answer(self, text: str) -> Answer: ...
-    def judge(self) -> None: ...
+    def run_final_checks(self) -> None: ...
 
 
-def drawn_svg(story: Story, first: int, last: int) -> Export:
+def render_svg(story: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as SVG. The renderer is imported on demand."""
     from tui.modes.debugger.svg_export import export_svg
 
     return export_svg(story, first, last)
 
 
-def answered(
-    debugger: Answering, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = ""
+def run_and_report(
+    debugger: CommandDebugger, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = ""
 ) -> int:
     """Run the commands in `asked` and return the exit code. `other` warns that the run is not the recorded one."""
-    commands: Iterable[str] = chain.from_iterable(map(lines_of, asked))
+    commands: Iterable[str] = chain.from_iterable(map(expand_commands, asked))
     several = "-" in asked and _is_pipe()
     if not several:
         commands = known = [*commands]
         several = len(known) > 1
-    results, failure, code = answers(debugger, commands, echoes=several and not as_json, silent=as_json)
+    results, failure, code = run_commands(debugger, commands, echoes=several and not as_json, silent=as_json)
     if "-" in asked and sys.stdin.isatty():
-        typed, failure, code = talk(debugger, help, silent=as_json) if not failure else ([], failure, code)
+        typed, failure, code = run_prompt(debugger, help, silent=as_json) if not failure else ([], failure, code)
         results += typed
-    debugger.judge()
+    debugger.run_final_checks()
     run = debugger.run
     found = run.violation
     if as_json:
         violations = (
-            [] if found is None else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.broken_at}]
+            []
+            if found is None
+            else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.violation_step}]
         )
         print(
             json.dumps(
-                {"source": source, "steps": run.played, "violations": violations, "answers": results},
+                {"source": source, "steps": run.steps_available, "violations": violations, "answers": results},
                 ensure_ascii=False,
             )
         )
     if failure:
-        return complain(failure, code)
+        return print_error(failure, code)
     if other:
-        return complain(other, UNKNOWN)
+        return print_error(other, UNKNOWN)
     return GOOD if found is None else VIOLATION
 
 
-Answered = tuple[list[dict[str, object]], str, int]
+CommandResults = tuple[list[dict[str, object]], str, int]
 
 
-def answers(debugger: Answering, lines: Iterable[str], *, echoes: bool, silent: bool) -> Answered:
+def run_commands(debugger: CommandDebugger, lines: Iterable[str], *, echoes: bool, silent: bool) -> CommandResults:
     """Run commands until one fails. Return their JSON results, the error message (or "") and the exit code."""
     results: list[dict[str, object]] = []
     for line in lines:
@@ -109,7 +111,7 @@ def answers(debugger: Answering, lines: Iterable[str], *, echoes: bool, silent: 
             return results, f"{line}: {message}", _exit_code(error)
         results.append({"line": line, "ok": True, **_as_data(answer)})
         if not silent:
-            output = [as_typed(one) for one in answer.text]
+            output = [with_launcher_name(one) for one in answer.text]
             if not line.startswith("export"):  # exported data must not be wrapped
                 output = [_fit_to_terminal(one) for one in output]
             print("\n".join([*([f"> {line}"] if echoes else []), *output]), flush=True)
@@ -124,10 +126,10 @@ def _exit_code(error: UsageError | OSError) -> int:
 
 def _fit_to_terminal(text: str) -> str:
     """Wrap text to the terminal width. Leave it unchanged if standard output is not a terminal."""
-    return folded(text, shutil.get_terminal_size().columns) if sys.stdout.isatty() else text
+    return rewrap_help(text, shutil.get_terminal_size().columns) if sys.stdout.isatty() else text
 
 
-def talk(debugger: Answering, help: str, *, silent: bool) -> Answered:
+def run_prompt(debugger: CommandDebugger, help: str, *, silent: bool) -> CommandResults:
     """Read and run commands interactively until EOF or `quit`."""
     results: list[dict[str, object]] = []
     failure = ""
@@ -136,10 +138,10 @@ def talk(debugger: Answering, help: str, *, silent: bool) -> Answered:
         if line in ("help", "?"):
             print(_fit_to_terminal(help), "Type quit or press Ctrl+D to exit.", sep="\n")
         elif line:
-            more, failure, code = answers(debugger, [line], echoes=False, silent=silent)
+            more, failure, code = run_commands(debugger, [line], echoes=False, silent=silent)
             results += more
             if failure:
-                complain(failure, code)
+                print_error(failure, code)
     return results, "", GOOD
 
 
@@ -157,7 +159,7 @@ def _as_data(answer: Answer) -> dict[str, object]:
     return {**data, "text": "\n".join(answer.text)}
 
 
-def lines_of(asked: str) -> Iterable[str]:
+def expand_commands(asked: str) -> Iterable[str]:
     """Expand one `--do` value into commands. "-" reads standard input, unless that is a terminal."""
     if asked != "-":
         return [asked]
@@ -186,9 +188,9 @@ def _stream_commands() -> Iterator[str]:
     """
     stdin = sys.stdin.buffer
     first = stdin.readline(SCRIPT_BYTES_MAX)
-    if not is_read_by_line(first):
+    if not is_streamable(first):
         yield from _parse_commands(
-            text_of(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX))
+            decode_text(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX))
         )
         return
     known = 0
@@ -197,6 +199,6 @@ def _stream_commands() -> Iterator[str]:
         if known > SCRIPT_BYTES_MAX:
             raise too_large("standard input", SCRIPT_BYTES_MAX)
         try:
-            yield from _parse_commands(text_of(line))
-        except NotText as error:
-            raise NotText(number, error.reason) from None
+            yield from _parse_commands(decode_text(line))
+        except TextDecodeError as error:
+            raise TextDecodeError(number, error.reason) from None

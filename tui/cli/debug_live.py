@@ -12,11 +12,11 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from cluster.causes.reader import Answer, Write
+from cluster.causes.reader import Answer, WriteFile
 from cluster.core.types import Micros
 from cluster.telemetry.control import LabSpec
-from tui.cli.debug_lines import answered, drawn_svg
-from tui.cli.exits import GOOD, complain
+from tui.cli.debug_lines import render_svg, run_and_report
+from tui.cli.exits import GOOD, print_error
 
 if TYPE_CHECKING:
     from cluster.causes.recorded_run import RecordedRun
@@ -25,19 +25,21 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-def answer_live(spec: LabSpec, for_us: Micros, asked: Sequence[str], help: str, write: Write, *, as_json: bool) -> int:
+def run_live_commands(
+    spec: LabSpec, for_us: Micros, asked: Sequence[str], help: str, write: WriteFile, *, as_json: bool
+) -> int:
     """Start a lab, run the commands in `asked` against it, and return the exit code."""
     with _run_lab_in_thread(spec, write, for_us) as debugger:
-        code = answered(debugger, asked, "live", help, as_json=as_json)
-        if debugger.run.gaps:
-            complain(debugger.run.gaps, GOOD)
+        code = run_and_report(debugger, asked, "live", help, as_json=as_json)
+        if debugger.run.gap_warning:
+            print_error(debugger.run.gap_warning, GOOD)
         return code
 
 
 @contextmanager
-def _run_lab_in_thread(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[_Answering]:
+def _run_lab_in_thread(spec: LabSpec, write: WriteFile, for_us: Micros) -> Iterator[_BlockingDebugger]:
     """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
-    from cluster.session.debugging import debugging
+    from cluster.session.debugging import open_live_debugger
 
     ready: Future[LiveDebugger] = Future()
     loop = asyncio.new_event_loop()
@@ -45,8 +47,8 @@ def _run_lab_in_thread(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[
 
     async def live() -> None:
         try:
-            async with debugging(spec, write, for_us) as debugger:
-                debugger.formats["svg"] = drawn_svg
+            async with open_live_debugger(spec, write, for_us) as debugger:
+                debugger.formats["svg"] = render_svg
                 ready.set_result(debugger)
                 await stop.wait()
         except Exception as error:
@@ -57,14 +59,14 @@ def _run_lab_in_thread(spec: LabSpec, write: Write, for_us: Micros) -> Iterator[
     thread = threading.Thread(target=loop.run_until_complete, args=(live(),), name="lab")
     thread.start()
     try:
-        yield _Answering(ready.result(), loop)
+        yield _BlockingDebugger(ready.result(), loop)
     finally:
         loop.call_soon_threadsafe(stop.set)
         thread.join()
         loop.close()
 
 
-class _Answering:
+class _BlockingDebugger:
     """A blocking adapter for a `LiveDebugger` that runs on another thread's event loop."""
 
     def __init__(self, debugger: LiveDebugger, loop: asyncio.AbstractEventLoop) -> None:
@@ -80,9 +82,9 @@ class _Answering:
         return self._debugger.step
 
     def answer(self, text: str) -> Answer:
-        return self._wait(self._debugger.ask(text))
+        return self._wait(self._debugger.execute(text))
 
-    def judge(self) -> None:
+    def run_final_checks(self) -> None:
         """Heal the lab, so that the final checks run before the verdict is reported."""
         self._wait(self._debugger.heal())
 

@@ -7,11 +7,11 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from tui.cli.debug_lines import drawn_svg
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, complain
+from tui.cli.debug_lines import render_svg
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 
 if TYPE_CHECKING:
-    from cluster.causes.reader import Reader, Write
+    from cluster.causes.reader import ReadOnlyDebugger, WriteFile
     from cluster.core.types import Micros
     from cluster.telemetry.control import LabSpec
     from tui.modes.debugger.controller import DebuggedRun
@@ -19,48 +19,48 @@ if TYPE_CHECKING:
 
 def has_screen() -> bool:
     """Return whether the user is at a terminal that supports the full-screen UI."""
-    from tui.cli.dashboard import UNDRAWABLE
+    from tui.cli.dashboard import DUMB_TERMINALS
 
-    return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in UNDRAWABLE
+    return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
-def show(debugger: Reader[Any], source: str, other: str) -> int:
+def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, other: str) -> int:
     """Show the debugger until the user quits, and return the same exit code as `--do` would.
 
     `other` is a warning that the run differs from the recorded one, or "".
     """
     from cluster.sim.debugger import Debugger
-    from tui.cli.dashboard import need_terminal
+    from tui.cli.dashboard import require_terminal
     from tui.modes.debugger.run import DebugRun
 
-    need_terminal()
+    require_terminal()
     asyncio.run(
         _run_debugger_screen(DebugRun(debugger, source, other), "" if isinstance(debugger, Debugger) else "recorded")
     )
     if other:
-        return complain(other, UNKNOWN)
+        return print_error(other, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
-def show_live(spec: LabSpec, write: Write, for_us: Micros) -> int:
+def show_live_debugger(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
     """Start a lab and debug it until the user quits. Return the exit code."""
-    from tui.cli.dashboard import need_terminal
+    from tui.cli.dashboard import require_terminal
 
-    need_terminal()
-    complain(f"starting {spec.nodes} nodes …", GOOD)
+    require_terminal()
+    print_error(f"starting {spec.nodes} nodes …", GOOD)
     return asyncio.run(_debug_live_lab(spec, write, for_us))
 
 
-async def _debug_live_lab(spec: LabSpec, write: Write, for_us: Micros) -> int:
-    from cluster.session.debugging import debugging
+async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
+    from cluster.session.debugging import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
 
-    async with debugging(spec, write, for_us) as debugger:
-        debugger.formats["svg"] = drawn_svg
+    async with open_live_debugger(spec, write, for_us) as debugger:
+        debugger.formats["svg"] = render_svg
         await _run_debugger_screen(LiveDebugRun(debugger), "living")
         lost = debugger.lost  # read before the normal shutdown closes the connection
     if lost:
-        return complain(lost, ENVIRONMENT)
+        return print_error(lost, ENVIRONMENT)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 
@@ -68,7 +68,7 @@ async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions, FaultlineApp
-    from tui.cli.dashboard import configured_app, run_app
+    from tui.cli.dashboard import build_app, run_app
     from tui.modes.debugger.mode import DebuggerMode
     from tui.modes.debugger.state import DebuggerState
     from tui.state import UiState
@@ -78,5 +78,5 @@ async def _run_debugger_screen(run: DebuggedRun, source: str) -> None:
 
     session = IdleSession()
     ui = UiState(screen="time", lab=False).updated(DebuggerState(source=source))
-    app = configured_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
+    app = build_app(session, EMPTY, ui, "", DashboardOptions([DebuggerMode(run)], begin))
     await run_app(app, session)

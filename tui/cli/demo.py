@@ -12,11 +12,11 @@ import click
 from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
 from tui.cli.incident import RUNS, progress, runs_dir
-from tui.cli.typed_commands import as_typed
+from tui.cli.typed_commands import with_launcher_name
 from tui.option_types import corrected_spelling
 
 if TYPE_CHECKING:
-    from scenarios.card.model import Card
+    from scenarios.card.model import IncidentSpec
     from tui.state import UiState
 
 MINUTES_EACH = 4
@@ -81,11 +81,11 @@ def command(
     Press n to step through each incident: question, broken run, fixes, fixed run, lesson. Press A to restart the
     current incident.
     """
-    from tui.cli.dashboard import need_terminal
+    from tui.cli.dashboard import require_terminal
     from tui.modes.demo.state import DemoState
     from tui.state import UiState
 
-    slugs, each_s = playlist(only, minutes)
+    slugs, each_s = build_playlist(only, minutes)
     if at > len(slugs):
         raise UsageError(f"--at {at}: expected 1 to {len(slugs)}, the length of the playlist")
     if listing:
@@ -96,13 +96,13 @@ def command(
     if recorded:
         _require_recorded_pairs(slugs, runs_dir(runs))
     demo = DemoState(slugs, at=at - 1, each_s=each_s, left_s=each_s, headlines=_headlines(slugs), recorded=recorded)
-    need_terminal()
+    require_terminal()
     return asyncio.run(
         _run_presentation(UiState(screen="demo", ascii=ascii_only, lab=False).updated(demo), runs_dir(runs), theme)
     )
 
 
-def playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
+def build_playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...], int]:
     """Return the incidents to present and the number of seconds for each."""
     if only:
         return tuple(only), (minutes or MINUTES_EACH * len(only)) * 60 // len(only)
@@ -113,7 +113,7 @@ def playlist(only: Sequence[str], minutes: int | None) -> tuple[tuple[str, ...],
     return tuple(slug for slug in PLAYLIST if slug in first), minutes * 60 // len(first)
 
 
-def _card(slug: str) -> Card:
+def _card(slug: str) -> IncidentSpec:
     from scenarios.catalog import load
 
     return load(slug).card
@@ -123,7 +123,7 @@ def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
     """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
     from scenarios.verdict.judging import last_good_pair, last_runs
-    from tui.modes.demo.panes.impact import recorded
+    from tui.modes.demo.panes.impact import recording_label
 
     slugs = tuple(slugs)
     missing = 0
@@ -131,7 +131,7 @@ def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
         kept = last_good_pair(runs, slug)
         last = last_runs(runs, slug)
         verdicts = ", ".join(f"{variant_name(side)} {one.verdict}" for side, one in last.items())
-        status = recorded(str(kept[0])) if kept is not None else verdicts or "not run yet"
+        status = recording_label(str(kept[0])) if kept is not None else verdicts or "not run yet"
         minutes, seconds = divmod(place * each_s, 60)
         print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
         missing += kept is None
@@ -141,7 +141,7 @@ def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
 
 def _rehearse(slugs: Iterable[str], runs: Path) -> int:
     """Rehearse each incident and print the results. Return a nonzero exit code if any is not ready."""
-    from tui.cli.rehearsal import Rehearsal, line_of
+    from tui.cli.rehearsal import Rehearsal, format_rehearsal
 
     async def rehearse_all() -> list[str]:
         rehearsal = Rehearsal(runs)
@@ -149,8 +149,8 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
         try:
             for slug in slugs:
                 progress(f"{slug} …")
-                found = await rehearsal.of(slug)
-                print(line_of(found, runs), flush=True)
+                found = await rehearsal.rehearse(slug)
+                print(format_rehearsal(found, runs), flush=True)
                 if not found.good:
                     failing.append(slug)
         finally:
@@ -161,7 +161,7 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
     failing = asyncio.run(rehearse_all())
     if failing and len(failing) < len(slugs):
         ready = ",".join(slug for slug in slugs if slug not in failing)
-        print(as_typed(f"to skip the failed incidents: faultline demo --only {ready}"))
+        print(with_launcher_name(f"to skip the failed incidents: faultline demo --only {ready}"))
     return VIOLATION if failing else GOOD
 
 
@@ -184,11 +184,11 @@ async def _run_presentation(ui: UiState, runs: Path, theme: str) -> int:
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
     from tui.app import DashboardOptions
-    from tui.cli.dashboard import configured_app, run_app
+    from tui.cli.dashboard import build_app, run_app
     from tui.modes.demo.mode import DemoMode
     from tui.modes.incidents.mode import IncidentsMode
 
     session = IdleSession()
     options = DashboardOptions([IncidentsMode(runs)], lambda app: app.context.controller(DemoMode).enter())
-    app = configured_app(session, EMPTY, ui, theme, options)
+    app = build_app(session, EMPTY, ui, theme, options)
     return INTERRUPTED if await run_app(app, session) else GOOD

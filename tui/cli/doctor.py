@@ -22,12 +22,12 @@ import msgspec
 
 from cluster import __version__
 from cluster.core.errors import EnvironmentFailed
-from cluster.processes.limits import FILES_USUAL
+from cluster.processes.limits import RECOMMENDED_OPEN_FILES
 from cluster.runtime import extras, native
 from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
 from tui.cli.exits import ENVIRONMENT, GOOD
-from tui.cli.typed_commands import as_typed
-from tui.modes.incidents.time_scale import incident_scale, late_ms
+from tui.cli.typed_commands import with_launcher_name
+from tui.modes.incidents.time_scale import incident_scale, measure_wakeup_latency_ms
 
 FSYNC_SAMPLES = 20
 FSYNC_SLOW_MS = 20.0
@@ -56,7 +56,7 @@ def _python() -> Finding:
 
 def _installed() -> Finding:
     """Report where and how faultline is installed. The suggested fixes depend on the installation method."""
-    found = extras.way()
+    found = extras.install_method()
     if found == extras.CHECKOUT:
         return Finding("faultline", "ok", f"{__version__}, checkout at {extras.ROOT}")
     return Finding("faultline", "ok", f"{__version__}, installed with {found} in {sys.prefix}")
@@ -86,7 +86,7 @@ def _event_loop() -> Finding:
     if importlib.util.find_spec("uvloop"):
         return Finding("event loop", "ok", f"uvloop {importlib.metadata.version('uvloop')}")
     return Finding(
-        "event loop", "note", "asyncio", f"optional: for faster nodes, install uvloop: {extras.remedy('fast')}"
+        "event loop", "note", "asyncio", f"optional: for faster nodes, install uvloop: {extras.install_command('fast')}"
     )
 
 
@@ -99,7 +99,7 @@ def _compiled() -> Finding:
             detail = "not used: compiled from other sources or for another Python"
             return Finding("hot path", "note", detail, "run faultline compile again")
         case native.OFF:
-            return Finding("hot path", "note", f"compiled modules are disabled by {native.SWITCH}=0")
+            return Finding("hot path", "note", f"compiled modules are disabled by {native.ENV_VAR}=0")
     return Finding("hot path", "note", "not compiled", "optional: faultline compile halves simulation time")
 
 
@@ -116,9 +116,12 @@ def _files() -> Finding:
     soft, hard = (
         "unlimited" if most == resource.RLIM_INFINITY else most for most in resource.getrlimit(resource.RLIMIT_NOFILE)
     )
-    good = isinstance(hard, str) or hard >= FILES_USUAL
+    good = isinstance(hard, str) or hard >= RECOMMENDED_OPEN_FILES
     return Finding(
-        "open files", "ok" if good else "note", f"{soft} (limit {hard})", "" if good else f"ulimit -n {FILES_USUAL}"
+        "open files",
+        "ok" if good else "note",
+        f"{soft} (limit {hard})",
+        "" if good else f"ulimit -n {RECOMMENDED_OPEN_FILES}",
     )
 
 
@@ -166,7 +169,7 @@ def _timed(act: Callable[[], None]) -> float:
 
 def _clock() -> Finding:
     """Measure the timer wake-up delay, which must be far below the election timeout."""
-    p99_ms = late_ms()
+    p99_ms = measure_wakeup_latency_ms()
     resolution_ns = time.get_clock_info("monotonic").resolution * 1e9
     detail = f"monotonic, resolution {resolution_ns:.0f} ns; p99 wake-up delay {p99_ms:.2f} ms"
     busy = p99_ms > SLEEP_LATE_MS
@@ -237,7 +240,7 @@ def _packages(what: str, names: tuple[str, ...], role: str) -> Finding:
     missing = [name for name in names if importlib.util.find_spec(name) is None]
     if missing:
         detail = f"{' and '.join(missing)} not installed{_missing_wheel_note(missing)}"
-        return Finding(what, "note", detail, f"{role}: {extras.remedy('incidents', *missing)}")
+        return Finding(what, "note", detail, f"{role}: {extras.install_command('incidents', *missing)}")
     return Finding(what, "ok", ", ".join(f"{name} {importlib.metadata.version(name)}" for name in names))
 
 
@@ -278,7 +281,7 @@ def command(as_json: bool) -> int:
     if as_json:
         print(json.dumps([msgspec.to_builtins(finding) for finding in findings]))
     else:
-        print(as_typed("\n".join(_line(finding) for finding in findings)))
+        print(with_launcher_name("\n".join(_line(finding) for finding in findings)))
     return ENVIRONMENT if any(finding.state == "missing" for finding in findings) else GOOD
 
 

@@ -15,20 +15,20 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
-from tui.cli.drill_choice import DEFAULT_LEVEL, chosen_card
+from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
-from tui.cli.incident import SLUG_IF_ANY, progress, put, read_backends, run_options, runs_dir
+from tui.cli.incident import OPTIONAL_SLUG, print_result, probe_backends, progress, run_options, runs_dir
 from tui.cli.places import drills_home, effects_home
-from tui.cli.typed_commands import as_typed
-from tui.modes.incidents.time_scale import scale_here, scale_needed_here
+from tui.cli.typed_commands import with_launcher_name
+from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
-    from scenarios.card.model import Card
-    from scenarios.drill.deeds import Deed
-    from scenarios.drill.history import Saved
+    from scenarios.card.model import IncidentSpec
+    from scenarios.drill.deeds import DrillAction
+    from scenarios.drill.history import SavedDrill
     from scenarios.drill.plan import Plan
-    from scenarios.drill.scoring import Log
-    from scenarios.drill.shift import Shift
+    from scenarios.drill.scoring import DrillLog
+    from scenarios.drill.shift import DrillSession
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 
@@ -61,7 +61,7 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 
 
 @click.command("drill", epilog=EPILOG)
-@SLUG_IF_ANY
+@OPTIONAL_SLUG
 @click.option("--random", "anything", is_flag=True, help="Choose any incident, even one that is not due for practice.")
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
@@ -98,16 +98,16 @@ def command(
     You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it
     is one that is due for practice or that you have not tried yet.
     """
-    from scenarios.drill.history import TakenUp
-    from scenarios.drill.kinds import planned
-    from scenarios.run.runner import drawn_seed
+    from scenarios.drill.history import ClaimedCheckpoint
+    from scenarios.drill.kinds import plan_drill
+    from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
     blind = not slug
     resumed = None
     by_hand = not script and not as_json and sys.stdin.isatty()
     if seat is not None:
-        from tui.cli.drill_seat import accept, invite, sit_down
+        from tui.cli.drill_seat import find_drill_for_trainee, invite_trainee, join_drill
 
         if anything or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
@@ -116,9 +116,9 @@ def command(
         if script and seat != "trainee":
             raise UsageError(f"--script cannot be combined with --join {seat}: only a trainee can run a script")
         if seat != "trainee":
-            return invite(slug, drawn_seed(seed), level, batches or 0) if slug else sit_down(seat, seed)
-        chosen = accept(seed, by_hand=by_hand)
-        if isinstance(chosen, TakenUp):
+            return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(seat, seed)
+        chosen = find_drill_for_trainee(seed, by_hand=by_hand)
+        if isinstance(chosen, ClaimedCheckpoint):
             before = chosen.log.plan
             resumed = chosen
             slug = before.slug
@@ -132,17 +132,17 @@ def command(
             level = chosen.level
             batches = chosen.batches
     asked_seed = seed
-    seed = drawn_seed(seed)
-    card = chosen_card(slug, family, asked_seed, seed, anything=anything, lab=lab)
+    seed = choose_seed(seed)
+    card = choose_incident(slug, family, asked_seed, seed, anything=anything, lab=lab)
     kept = runs_dir(runs)
-    plan = resumed.log.plan if resumed is not None else planned(card, seed, level, batches or 0)
+    plan = resumed.log.plan if resumed is not None else plan_drill(card, seed, level, batches or 0)
     actions = _read_actions(script, card, plan) if script else ()
     urls: dict[str, tuple[str, ...]] = {}
     if slug:
-        urls, scale = read_backends(backends, card, map(card.toggles, ("broken", "canonical")), scale)
+        urls, scale = probe_backends(backends, card, map(card.variant_settings, ("broken", "canonical")), scale)
     elif backends:
         raise UsageError("--backend requires an incident: give its SLUG")
-    scale = scale or (1.0 if lab else float(scale_here(card.scenario.core_share)))  # lab drills are not scaled
+    scale = scale or (1.0 if lab else float(measure_scale(card.scenario.core_share)))  # lab drills are not scaled
     options = DrillOptions(
         card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, resumed
     )
@@ -151,9 +151,9 @@ def command(
     return _drill_in_lines(options, plan, actions, by_hand=by_hand, as_json=as_json)
 
 
-def _read_actions(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
+def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
     from cluster.commands.script import SCRIPT_LINES_MAX
-    from scenarios.drill.deeds import read_deeds
+    from scenarios.drill.deeds import parse_drill_script
 
     name, text = read_script(script)
     for number, line in enumerate(text.splitlines(), 1):
@@ -163,26 +163,26 @@ def _read_actions(script: str, card: Card, plan: Plan) -> tuple[Deed, ...]:
             raise UsageError(
                 f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
             )
-    actions = read_deeds(text, name, card, plan.choices)
+    actions = parse_drill_script(text, name, card, plan.choices)
     if not actions:
         progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
     return actions
 
 
 def _drill_in_lines(
-    options: DrillOptions, plan: Plan, actions: tuple[Deed, ...], *, by_hand: bool, as_json: bool
+    options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, by_hand: bool, as_json: bool
 ) -> int:
     from scenarios.drill.history import score_and_save
-    from scenarios.drill.kinds import new_shift
-    from scenarios.drill.unfinished import kept_meanwhile
-    from tui.cli.drill_report import document_of_drill, told
+    from scenarios.drill.kinds import create_session
+    from scenarios.drill.unfinished import checkpointing
+    from tui.cli.drill_report import build_drill_json, format_drill_report
 
     card = options.card
     before = options.taken_up
     began_s = time.monotonic()
     title = "drill" if options.blind else card.slug
     progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
-    shift = new_shift(
+    shift = create_session(
         card,
         plan,
         actions,
@@ -191,15 +191,15 @@ def _drill_in_lines(
         options.backends,
         lambda text: _print_event(time.monotonic() - began_s, text),
     )
-    shift.pace = partial(scale_needed_here, card.scenario.core_share)
-    shift.by_hand = by_hand
+    shift.required_scale = partial(measure_uncapped_scale, card.scenario.core_share)
+    shift.interactive = by_hand
     if before is not None:
-        shift.go_on(before)
+        shift.resume(before)
         began_s -= before.log.lasted_s
-    with kept_meanwhile(options.kept, shift, card, blind=options.blind, before=before):
+    with checkpointing(options.kept, shift, card, blind=options.blind, before=before):
         log = asyncio.run(_run_in_text_mode(shift, card, plan, by_hand=by_hand))
     drill = score_and_save(log, card, options.kept, blind=options.blind)
-    put(document_of_drill(drill), lambda: told(card, drill), as_json=as_json)
+    print_result(build_drill_json(drill), lambda: format_drill_report(card, drill), as_json=as_json)
     return _exit_code(drill)
 
 
@@ -209,32 +209,32 @@ def _terminal_is_gone() -> bool:
 
 
 def _has_screen() -> bool:
-    from tui.cli.dashboard import UNDRAWABLE
+    from tui.cli.dashboard import DUMB_TERMINALS
 
-    return sys.stdout.isatty() and os.environ.get("TERM") not in UNDRAWABLE
+    return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
-def _exit_code(drill: Saved) -> int:
+def _exit_code(drill: SavedDrill) -> int:
     if drill.score.unscored:
         return UNKNOWN
-    return GOOD if drill.well else VIOLATION
+    return GOOD if drill.succeeded else VIOLATION
 
 
 def _drill_on_screen(options: DrillOptions) -> int:
     """Run the drill in the full-screen console, then print the report and return the exit code."""
-    from tui.cli.dashboard import need_terminal
-    from tui.cli.drill_report import told
+    from tui.cli.dashboard import require_terminal
+    from tui.cli.drill_report import format_drill_report
     from tui.modes.drill.run import DrillRun
     from tui.state import UiState
 
-    need_terminal()
+    require_terminal()
     drill = DrillRun(options)
     if asyncio.run(_run_console(drill, UiState(screen="desk", lab=False))):
         return INTERRUPTED
     if drill.last is None:
         progress("drill not scored: you quit before it finished")
         return UNKNOWN
-    print(told(options.card, drill.last))
+    print(format_drill_report(options.card, drill.last))
     return _exit_code(drill.last)
 
 
@@ -242,18 +242,18 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
     """Run the on-call console. Return True if a signal or a lost terminal ended it, leaving the drill resumable."""
     from cluster.session.idle import IdleSession
     from cluster.telemetry.view import EMPTY
-    from scenarios.drill.history import resting
+    from scenarios.drill.history import list_resumable
     from tui.app import DashboardOptions, FaultlineApp
-    from tui.cli.dashboard import configured_app, run_app
+    from tui.cli.dashboard import build_app, run_app
     from tui.modes.drill.mode import DrillMode
 
     def begin(app: FaultlineApp) -> None:
         app.context.controller(DrillMode).enter()
-        if resting(drills_home()):
-            app.say(as_typed("An earlier drill was disconnected. Resume it with `faultline drill --join`."))
+        if list_resumable(drills_home()):
+            app.say(with_launcher_name("An earlier drill was disconnected. Resume it with `faultline drill --join`."))
 
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))
+    app = build_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))
     lost = True
     try:
         lost = bool(await run_app(app, session)) or _terminal_is_gone()
@@ -262,11 +262,11 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
         await drill.close(rests=lost)
 
 
-async def _run_in_text_mode(shift: Shift, card: Card, plan: Plan, *, by_hand: bool) -> Log:
+async def _run_in_text_mode(shift: DrillSession, card: IncidentSpec, plan: Plan, *, by_hand: bool) -> DrillLog:
     """Run the drill in text mode and return its log. With `by_hand`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.looking import HELP
-    from scenarios.drill.seats import seats_at
+    from scenarios.drill.seats import serve_drill
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
@@ -287,18 +287,18 @@ async def _run_in_text_mode(shift: Shift, card: Card, plan: Plan, *, by_hand: bo
 
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if by_hand:
-        shift.by_hand = True
+        shift.interactive = True
         print(wrap_labelled(f"Service objective: {card.seed.task}."))
         print("You are on call. Study the baseline until you are paged.")
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
         if shift.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
             for alert in shift.alerts[-1:]:
                 _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
-            print(f"  {shift.where}", flush=True)
+            print(f"  {shift.progress}", flush=True)
         watcher.start()
     try:
-        async with seats_at(shift, card, plan) as seats:
-            log = await shift.play()
+        async with serve_drill(shift, card, plan) as seats:
+            log = await shift.run()
             seats.end(f"drill finished; root cause: {plan.right}")
             return log
     finally:
@@ -306,19 +306,21 @@ async def _run_in_text_mode(shift: Shift, card: Card, plan: Plan, *, by_hand: bo
             watcher.stop()
 
 
-def _execute_command(line: str, shift: Shift, card: Card, plan: Plan) -> list[str]:
+def _execute_command(line: str, shift: DrillSession, card: IncidentSpec, plan: Plan) -> list[str]:
     """Execute a line typed at the text prompt and return its output. Raise `FaultlineError` if it is rejected."""
-    from scenarios.drill.deeds import read_deed
-    from scenarios.drill.looking import answer_to_look, split_command
+    from scenarios.drill.deeds import parse_action
+    from scenarios.drill.looking import run_query, split_command
 
     if not line.strip():
         return [f"  {shift.status}"]
-    output = answer_to_look(line, card, plan, shift.toggles, shift.seen[-1] if shift.seen else None, shift.changes)
+    output = run_query(
+        line, card, plan, shift.settings, shift.observations[-1] if shift.observations else None, shift.changes
+    )
     if output is not None:
-        return [f"  {shift.where}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
-    action = read_deed(line, card, plan.choices)
-    result = shift.do(action)
-    if action.verb == "over" and not any(done.deed.verb == "note" for done in shift.deeds):
+        return [f"  {shift.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
+    action = parse_action(line, card, plan.choices)
+    result = shift.perform(action)
+    if action.verb == "over" and not any(done.deed.verb == "note" for done in shift.actions):
         return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
     return [f"  {result}"] if action.verb == "status" else []
 

@@ -12,26 +12,26 @@ from cluster.core.errors import UsageError
 from tui.cli.places import drills_home
 
 if TYPE_CHECKING:
-    from scenarios.card.model import Card
+    from scenarios.card.model import IncidentSpec
 
 DEFAULT_LEVEL = 2
 
 
-def chosen_card(slug: str, family: str, seed: int | None, drawn: int, *, anything: bool, lab: bool) -> Card:
+def choose_incident(slug: str, family: str, seed: int | None, drawn: int, *, anything: bool, lab: bool) -> IncidentSpec:
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
     `seed` is the `--seed` option. `drawn` is the effective seed, which is random if `seed` is None.
     """
-    from scenarios.catalog import cards
-    from scenarios.drill.choosing import drawn_incident, of_family
-    from scenarios.drill.history import kept
-    from scenarios.drill.kinds import card_of
+    from scenarios.catalog import load_specs
+    from scenarios.drill.choosing import filter_by_family, pick_incident
+    from scenarios.drill.history import load_all
+    from scenarios.drill.kinds import load_drill_spec
     from scenarios.drill.lab.troubles import LAB
 
     if sum(map(bool, (slug, family or anything, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if slug or lab:
-        return card_of(LAB if lab else slug, drawn)
-    candidates = of_family(cards(), family) if family else cards()
-    history = [] if anything or seed is not None else kept(drills_home())[0]
-    return drawn_incident(candidates, drawn, history, time.time())
+        return load_drill_spec(LAB if lab else slug, drawn)
+    candidates = filter_by_family(load_specs(), family) if family else load_specs()
+    history = [] if anything or seed is not None else load_all(drills_home())[0]
+    return pick_incident(candidates, drawn, history, time.time())

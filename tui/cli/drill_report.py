@@ -8,20 +8,28 @@ from typing import Any
 
 from msgspec.structs import asdict
 
-from scenarios.card.model import Card
-from scenarios.drill.debrief import Effect, effects, evidence, harm_in_words, points, telltale_sentence, why_not
-from scenarios.drill.effects import Effects, known
-from scenarios.drill.history import Saved
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.debrief import (
+    Effect,
+    describe_evidence,
+    describe_impact,
+    describe_key_signal,
+    format_points,
+    measure_effects,
+    why_not,
+)
+from scenarios.drill.effects import Effects, load_effects
+from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact import Impact
 from scenarios.drill.lab.troubles import LAB
-from scenarios.drill.scoring import Log
-from tui.cli.exits import GOOD, complain
+from scenarios.drill.scoring import DrillLog
+from tui.cli.exits import GOOD, print_error
 from tui.cli.places import effects_home
 from tui.cli.wrapping import wrap_labelled
 from tui.widgets.drawing.spans import listed
 
 
-def told(card: Card, drill: Saved) -> str:
+def format_drill_report(card: IncidentSpec, drill: SavedDrill) -> str:
     """Format the debrief: score, impact, diagnosis, changes, response times and lesson."""
     log = drill.log
     score = drill.score
@@ -29,10 +37,10 @@ def told(card: Card, drill: Saved) -> str:
     name = card.slug if drill.ended else f"{card.slug} (interrupted)"
     lines = [
         f"{name}: {score.total} of 100" if not score.unscored else f"{name}: not scored: {score.unscored}",
-        f"  points     {points(score)}",
-        f"  batches    {' '.join(_batch_glyph(batch.strained, batch.clean) for batch in log.batches)}",
-        f"  impact     {harm_in_words(log, score, card.drill)}",
-        f"  evidence   {evidence(log)}",
+        f"  points     {format_points(score)}",
+        f"  batches    {' '.join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches)}",
+        f"  impact     {describe_impact(log, score, card.drill)}",
+        f"  evidence   {describe_evidence(log)}",
         f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.right else ''}",
     ]
     if not score.right:
@@ -48,23 +56,23 @@ def told(card: Card, drill: Saved) -> str:
         [
             *(wrap_labelled(line) for line in lines),
             "",
-            wrap_labelled(telltale_sentence(card)),
+            wrap_labelled(describe_key_signal(card)),
             "",
             wrap_labelled(lesson),
         ]
     )
 
 
-def _change_and_fix_lines(log: Log) -> Iterator[str]:
+def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
     measured = _measured(log.plan.slug)
     for one, impact, why in _changes(log, measured):
         alone = f" ({impact.text}{f': {why}' if why else ''})" if impact else ""
-        yield f"  changed    {listed(one.settings)}: {one.told}{alone}"
+        yield f"  changed    {listed(one.settings)}: {one.description}{alone}"
     if measured is not None and measured.cure:
         yield f"  fix        {listed(measured.cure)} (minimal fix)"
 
 
-def document_of_drill(drill: Saved) -> dict[str, Any]:
+def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
     measured = _measured(drill.log.plan.slug)
     changed = [
@@ -76,20 +84,22 @@ def document_of_drill(drill: Saved) -> dict[str, Any]:
 
 def _measured(slug: str) -> Effects | None:
     """Return the measured effects of an incident's mitigations, if any. Lab drills have none."""
-    return known(effects_home(), slug, _warn_once) if slug != LAB else None
+    return load_effects(effects_home(), slug, _warn_once) if slug != LAB else None
 
 
 @cache
 def _warn_once(text: str) -> None:
-    complain(text, GOOD)
+    print_error(text, GOOD)
 
 
-def _changes(log: Log, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
+def _changes(log: DrillLog, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
     """Pair each change with the impact measured for it in isolation and an explanation, where those are known."""
     impacts = (
-        {one.settings: (measured.of(one), measured.why(one)) for one in measured.alone} if measured is not None else {}
+        {one.settings: (measured.classify(one), measured.describe_served(one)) for one in measured.alone}
+        if measured is not None
+        else {}
     )
-    return [(one, *impacts.get(one.settings, (None, ""))) for one in effects(log)]
+    return [(one, *impacts.get(one.settings, (None, ""))) for one in measure_effects(log)]
 
 
 def _batch_glyph(strained: bool, clean: bool) -> str:

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import UsageError
-from cluster.text.plaintext import seen
-from tui.cli.exits import GOOD, USAGE, complain
-from tui.cli.incident import JSON, put
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import GOOD, USAGE, print_error
+from tui.cli.incident import JSON, print_result
 from tui.cli.places import drills_home
 from tui.cli.wrapping import columns
 
 if TYPE_CHECKING:
-    from scenarios.drill.history import Saved
+    from scenarios.drill.history import SavedDrill
 
 
 @click.command("drills")
@@ -39,8 +39,8 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
     Without FILE, list your own drills and when each incident is next due for practice. Each FILE is the output of
     `drill --json`, or a directory of such files.
     """
-    from scenarios.drill.debrief import postmortem
-    from scenarios.drill.kinds import card_of
+    from scenarios.drill.debrief import render_postmortem
+    from scenarios.drill.kinds import load_drill_spec
 
     if wanted + due + again > 1 or (wanted and as_json):
         raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
@@ -51,11 +51,11 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
         if not found:
             raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
         newest = max(found.values(), key=lambda drill: drill.at_s)
-        print(postmortem(newest, card_of(newest.log.plan.slug, newest.log.plan.seed)), end="")
+        print(render_postmortem(newest, load_drill_spec(newest.log.plan.slug, newest.log.plan.seed)), end="")
     elif again:
         _rescore(found, as_json=as_json)
     elif files:
-        put({"drills": [*found.values()]}, lambda: _comparison_tables(found), as_json=as_json)
+        print_result({"drills": [*found.values()]}, lambda: _comparison_tables(found), as_json=as_json)
     elif due:
         _print_due([*found.values()], as_json=as_json)
     else:
@@ -63,14 +63,14 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
     return GOOD
 
 
-def _read_drills(files: Sequence[str]) -> dict[str, Saved]:
+def _read_drills(files: Sequence[str]) -> dict[str, SavedDrill]:
     """Load the drills in `files`, or the user's own if there are none, keyed by a unique name."""
-    from scenarios.drill.history import kept, read
+    from scenarios.drill.history import load_all, read
 
     if not files:
-        own, wrong = kept(drills_home())
+        own, wrong = load_all(drills_home())
         for why in wrong:
-            complain(why, USAGE)
+            print_error(why, USAGE)
         return {str(number): drill for number, drill in enumerate(own)}
     paths = [
         path for name in files for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
@@ -81,18 +81,18 @@ def _read_drills(files: Sequence[str]) -> dict[str, Saved]:
     return {path.stem if stems[path.stem] == 1 else str(path): read(path) for path in paths}
 
 
-def _rescore(drills: dict[str, Saved], *, as_json: bool) -> None:
+def _rescore(drills: dict[str, SavedDrill], *, as_json: bool) -> None:
     from msgspec.structs import replace
 
-    from scenarios.drill.kinds import card_of
-    from scenarios.drill.scoring import scored
-    from tui.cli.drill_report import told
+    from scenarios.drill.kinds import load_drill_spec
+    from scenarios.drill.scoring import score_drill
+    from tui.cli.drill_report import format_drill_report
 
-    cards = {name: card_of(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
-    found = {name: replace(drill, score=scored(drill.log, cards[name].drill)) for name, drill in drills.items()}
-    put(
+    cards = {name: load_drill_spec(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
+    found = {name: replace(drill, score=score_drill(drill.log, cards[name].drill)) for name, drill in drills.items()}
+    print_result(
         {"drills": [*found.values()]},
-        lambda: "\n\n".join(told(cards[name], drill) for name, drill in found.items()),
+        lambda: "\n\n".join(format_drill_report(cards[name], drill) for name, drill in found.items()),
         as_json=as_json,
     )
 
@@ -100,11 +100,11 @@ def _rescore(drills: dict[str, Saved], *, as_json: bool) -> None:
 # ---- the user's own drills ------------------------------------------------------------------------------------------
 
 
-def _print_history(drills: Sequence[Saved], *, as_json: bool) -> None:
+def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     from scenarios.drill.history import all_due_s
 
     when = {slug: _day(at_s) for slug, at_s in all_due_s(drills).items()}
-    put(
+    print_result(
         {"drills": drills, "due": when},
         lambda: "\n".join([_table_of_drills(drills, when), *_resumable_notices()]),
         as_json=as_json,
@@ -113,26 +113,26 @@ def _print_history(drills: Sequence[Saved], *, as_json: bool) -> None:
 
 def _resumable_notices() -> Iterable[str]:
     """Yield a notice for each resumable drill. The incident is not named, because the drill may be blind."""
-    from scenarios.drill.history import resting
+    from scenarios.drill.history import list_resumable
 
-    for _, drill in resting(drills_home()):
-        until = time.strftime("%H:%M", time.localtime(drill.rests_until_s))
+    for _, drill in list_resumable(drills_home()):
+        until = time.strftime("%H:%M", time.localtime(drill.resumable_until_s))
         yield (
             f"The drill with seed {drill.log.plan.seed} was disconnected. "
             f"Resume it before {until} with `faultline drill --join`."
         )
 
 
-def _print_due(drills: Sequence[Saved], *, as_json: bool) -> None:
-    from scenarios.catalog import cards
+def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
+    from scenarios.catalog import load_specs
     from scenarios.drill.history import all_due_s, due_now
 
     now_s = time.time()
     when = all_due_s(drills)
-    found = due_now(cards(), drills, now_s)
+    found = due_now(load_specs(), drills, now_s)
     due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in found}
     document = {"drills": found, "due": due}
-    put(document, lambda: _table_of_drills(found, due) if found else _nothing_due_text(when), as_json=as_json)
+    print_result(document, lambda: _table_of_drills(found, due) if found else _nothing_due_text(when), as_json=as_json)
 
 
 def _nothing_due_text(when: dict[str, float]) -> str:
@@ -142,7 +142,7 @@ def _nothing_due_text(when: dict[str, float]) -> str:
     return f"Nothing is due. Next: {slug} on {_day(when[slug])}. Run `faultline drill` to try a new incident."
 
 
-def _table_of_drills(drills: Sequence[Saved], due: dict[str, str]) -> str:
+def _table_of_drills(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
     if not drills:
         return "No saved drills. Start one with `faultline drill`."
     lines = _rows(drills, due, "%Y-%m-%d %H:%M")
@@ -151,7 +151,7 @@ def _table_of_drills(drills: Sequence[Saved], due: dict[str, str]) -> str:
     return "\n".join([*lines, *_footnote(drills), *_interruption_note(drills)])
 
 
-def _rows(drills: Sequence[Saved], due: dict[str, str], when: str) -> list[str]:
+def _rows(drills: Sequence[SavedDrill], due: dict[str, str], when: str) -> list[str]:
     """Format the drills as a table with a header row. `when` is the `strftime` format of the date column."""
     cells = [("date", "incident", "score", "level", "seed", "recovered", "next due")]
     for drill in drills:
@@ -160,7 +160,7 @@ def _rows(drills: Sequence[Saved], due: dict[str, str], when: str) -> list[str]:
         cells.append(
             (
                 at,
-                seen(plan.slug),
+                mask_controls(plan.slug),
                 _points(drill),
                 str(plan.level),
                 str(plan.seed),
@@ -179,11 +179,11 @@ def _day(at_s: float) -> str:
     return time.strftime("%Y-%m-%d", time.localtime(at_s))
 
 
-def _points(drill: Saved) -> str:
+def _points(drill: SavedDrill) -> str:
     return "–" if drill.score.unscored else f"{drill.score.total}{'*' * drill.log.injected}"
 
 
-def _footnote(drills: Iterable[Saved]) -> list[str]:
+def _footnote(drills: Iterable[SavedDrill]) -> list[str]:
     return (
         ["* not comparable with other scores: an instructor injected a fault"]
         if any(drill.log.injected for drill in drills)
@@ -191,13 +191,13 @@ def _footnote(drills: Iterable[Saved]) -> list[str]:
     )
 
 
-def _interruption_note(drills: Iterable[Saved]) -> list[str]:
+def _interruption_note(drills: Iterable[SavedDrill]) -> list[str]:
     if all(drill.ended for drill in drills):
         return []
     return ["interrupted: the terminal or host was lost; `faultline drills --score` shows the partial score"]
 
 
-def _recovered(drill: Saved) -> str:
+def _recovered(drill: SavedDrill) -> str:
     if not drill.ended:
         return "interrupted"
     return (
@@ -210,25 +210,25 @@ def _recovered(drill: Saved) -> str:
 # ---- comparison -----------------------------------------------------------------------------------------------------
 
 
-def _comparison_tables(drills: dict[str, Saved]) -> str:
+def _comparison_tables(drills: dict[str, SavedDrill]) -> str:
     """Format one comparison table for each combination of incident, seed and level."""
-    groups: dict[tuple[str, int, int], dict[str, Saved]] = {}
+    groups: dict[tuple[str, int, int], dict[str, SavedDrill]] = {}
     for name, drill in drills.items():
         plan = drill.log.plan
         groups.setdefault((plan.slug, plan.seed, plan.level), {})[name] = drill
     return "\n\n".join("\n".join(_comparison_rows(of, group)) for of, group in groups.items())
 
 
-def _comparison_rows(of: tuple[str, int, int], drills: dict[str, Saved]) -> Iterable[str]:
-    from scenarios.drill.scoring import PART_NAMES, WORTH
+def _comparison_rows(of: tuple[str, int, int], drills: dict[str, SavedDrill]) -> Iterable[str]:
+    from scenarios.drill.scoring import MAX_POINTS, PART_NAMES
 
     names = 2 + max(map(len, drills))
-    yield seen("{}, seed {}, level {}".format(*of))
-    headings = "  ".join(f"{PART_NAMES[part]:>9}" for part in WORTH)
+    yield mask_controls("{}, seed {}, level {}".format(*of))
+    headings = "  ".join(f"{PART_NAMES[part]:>9}" for part in MAX_POINTS)
     yield f"  {'':<{names}}{'score':>5}  {headings}  {'hints':>5}  {'time to ack':>11}  recovered"
     for name, drill in drills.items():
         score = drill.score
         taken = f"{score.times.take:g} s" if score.times.take is not None else "never"
-        parts = "  ".join(f"{score.parts[part]:>9g}" for part in WORTH)
-        yield f"  {seen(name):<{names}}{_points(drill):>5}  {parts}  {score.hints:>5}  {taken:>11}  {_recovered(drill)}"
+        parts = "  ".join(f"{score.parts[part]:>9g}" for part in MAX_POINTS)
+        yield f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  {score.hints:>5}  {taken:>11}  {_recovered(drill)}"
     yield from _footnote(drills.values())

@@ -18,14 +18,15 @@ _SUMMARY_CHARS_MAX = 200
 _LINE_CHARS_MAX = 1_000
 
 
-def complain(text: str, code: int) -> int:
+def print_error(text: str, code: int) -> int:
     """Print `faultline: text` to standard error and return `code`."""
-    from cluster.text.plaintext import seen
-    from tui.cli.typed_commands import as_typed
+    from cluster.text.plaintext import mask_controls
+    from tui.cli.typed_commands import with_launcher_name
 
     print(
         "\n".join(
-            with_whole_words(f"faultline: {seen(_shortened(line))}") for line in as_typed(text).splitlines() or [""]
+            wrap_for_stderr(f"faultline: {mask_controls(_shortened(line))}")
+            for line in with_launcher_name(text).splitlines() or [""]
         ),
         file=sys.stderr,
     )
@@ -47,14 +48,14 @@ def report_internal_error(error: BaseException) -> int:
     while isinstance(error, BaseExceptionGroup):
         error = error.exceptions[0]
     if isinstance(error, MemoryError):
-        return complain("out of memory", ENVIRONMENT)
+        return print_error("out of memory", ENVIRONMENT)
     frames = traceback.extract_tb(error.__traceback__)
     location = f" at {os.path.basename(frames[-1].filename)}:{frames[-1].lineno}" if frames else ""
     summary = " ".join(traceback.format_exception_only(error)[-1].split())[:_SUMMARY_CHARS_MAX]
-    return complain(f"internal error{location}: {summary} ({TRACEBACK_HINT})", ENVIRONMENT)
+    return print_error(f"internal error{location}: {summary} ({TRACEBACK_HINT})", ENVIRONMENT)
 
 
-def with_whole_words(line: str) -> str:
+def wrap_for_stderr(line: str) -> str:
     """Wrap a line at spaces if standard error is a terminal that is too narrow for it."""
     try:
         columns = os.get_terminal_size(sys.stderr.fileno()).columns

@@ -25,13 +25,13 @@ from cluster.text.escaping import escape_controls
 def command(file: str, kind: str) -> int:
     """Export a recording to standard output as JSON Lines."""
     from cluster.session.playback import Recording
-    from cluster.telemetry.history_json import record
+    from cluster.telemetry.history_json import to_json_record
 
     encoder = msgspec.json.Encoder()
     out = sys.stdout.buffer
     with closing(Recording(file)) as recording:
         lines = (
-            map(record, recording.history())
+            map(to_json_record, recording.history())
             if kind == "history"
             else map(_fields_by_name, recording.events(0, recording.count))
         )

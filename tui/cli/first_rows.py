@@ -20,8 +20,8 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.panes import pulse, title
 from tui.state import Row, UiState
 
-TAKE = "\x1b[?1049h\x1b[?25l\x1b[2J"
-GIVE_BACK = "\x1b[?25h\x1b[?1049l"
+ENTER_ALT_SCREEN = "\x1b[?1049h\x1b[?25l\x1b[2J"
+LEAVE_ALT_SCREEN = "\x1b[?25h\x1b[?1049l"
 # SGR codes for the style names of `tui.widgets.themes`. Other styles are drawn as plain text.
 _ATTRIBUTES = {
     "title": "1",
@@ -47,7 +47,7 @@ _COLOURS = {
 }
 
 
-class FirstRows:
+class Splash:
     """A context manager that enters the alternate screen and redraws the top rows as events arrive."""
 
     def __init__(self, view: ClusterView, ui: UiState) -> None:
@@ -60,7 +60,7 @@ class FirstRows:
         self._handed_over = self._closed = False
 
     def __enter__(self) -> Self:
-        self._write(TAKE)
+        self._write(ENTER_ALT_SCREEN)
         self._draw()
         return self
 
@@ -69,13 +69,13 @@ class FirstRows:
     ) -> None:
         self._closed = True
         if not self._handed_over:
-            self._write(GIVE_BACK)
+            self._write(LEAVE_ALT_SCREEN)
 
-    def hear(self, batch: tuple[Event, ...]) -> None:
+    def feed(self, batch: tuple[Event, ...]) -> None:
         self._view = fold_all(self._view, batch)
         self._draw()
 
-    def hand_on(self, write: Callable[[str], None]) -> None:
+    def hand_over(self, write: Callable[[str], None]) -> None:
         """Hand the terminal over to the dashboard. Resend the rows through `write`, as many terminals clear here."""
         if not self._handed_over:
             self._handed_over = True

@@ -11,13 +11,13 @@ from collections.abc import Callable
 
 from tui.shell.frame_clock import Timers
 
-QUIET_S = 1.0
+IDLE_S = 1.0
 # Young-generation collections before a full one: Python's default, and the limit for when input is never idle.
 DUE_AFTER = 10
 OVERDUE_AFTER = 100
 
 
-def collect_while_quiet(timers: Timers, shown: Callable[[], object]) -> None:
+def collect_when_idle(timers: Timers, shown: Callable[[], object]) -> None:
     """Freeze the existing objects and start collecting when idle.
 
     `shown` must return a different object whenever input has changed the UI state.
@@ -30,6 +30,6 @@ def collect_while_quiet(timers: Timers, shown: Callable[[], object]) -> None:
         now = shown()
         if now is before and gc.get_count()[2] >= DUE_AFTER:
             gc.collect()
-        timers.call_later(QUIET_S, lambda: look(now))
+        timers.call_later(IDLE_S, lambda: look(now))
 
     look(None)

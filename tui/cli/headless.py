@@ -25,11 +25,11 @@ from cluster.telemetry.report import Reporter
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.script.verdict import RunVerdict, derive_verdict
 from cluster.telemetry.view import ClusterView
-from cluster.text.plaintext import seen
-from tui.cli.announcer import Announcer, answers
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, complain
-from tui.cli.script_player import Steps, play
-from tui.cli.summary import ended, spoken_summary, summary
+from cluster.text.plaintext import mask_controls
+from tui.cli.announcer import Announcer, describe_command_results
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.script_player import Steps, run_script
+from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
 READY_DEADLINE_S = 20.0
 COUNT_DEADLINE_S = 15.0
@@ -47,7 +47,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     document = reporter.document()
     if run.is_kept:
         document["kept"] = run.lab
-        complain(f"the lab is still running: faultline attach {run.lab} (to stop it: attach --stop {run.lab})", GOOD)
+        print_error(f"the lab is still running: faultline attach {run.lab} (to stop it: attach --stop {run.lab})", GOOD)
     failure = run.why_failed()
     verdict = run.derive_verdict()
     if failure:
@@ -57,19 +57,19 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     if as_json:
         print(json.dumps(document, ensure_ascii=False))
     else:
-        print(spoken_summary(document) if lines else summary(document))
+        print(format_spoken_report(document) if lines else format_report(document))
     for lost in reporter.unwritten:
-        complain(lost, GOOD)  # a failed write does not change the verdict
+        print_error(lost, GOOD)  # a failed write does not change the verdict
     if failure:
         raise EnvironmentFailed(failure)
     for found in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
-        complain(ended(found), GOOD)
+        print_error(describe_unexpected_exit(found), GOOD)
     if (more := document["totals"]["unexpected_exits"] - EXITS_SHOWN_MAX) > 0:
-        complain(f"and {more} more unexpected exits", GOOD)
+        print_error(f"and {more} more unexpected exits", GOOD)
     if interrupted:
         return INTERRUPTED
     if verdict.reason:
-        complain(verdict.reason, verdict.code)
+        print_error(verdict.reason, verdict.code)
     return int(verdict.code)
 
 
@@ -80,8 +80,8 @@ async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tupl
     session = await LiveSession.open(spec)
     run = _HeadlessRun(session, steps, Announcer() if lines else None)
     async with asyncio.TaskGroup() as tasks:
-        receiver = tasks.create_task(run.hear())
-        act = tasks.create_task(run.act(for_us))
+        receiver = tasks.create_task(run.receive_events())
+        act = tasks.create_task(run.run_scenario(for_us))
         stopper = tasks.create_task(interrupt.wait())
         await asyncio.wait({act, stopper, receiver}, return_when=asyncio.FIRST_COMPLETED)
         stopper.cancel()
@@ -116,7 +116,7 @@ class _HeadlessRun:
         self._first_down: NodeId = ""
         self._batch_received = asyncio.Event()
 
-    async def hear(self) -> None:
+    async def receive_events(self) -> None:
         """Process events until the lab closes or the connection is lost."""
         try:
             async for batch in self._session.events():
@@ -124,25 +124,25 @@ class _HeadlessRun:
                 self._batch_received.set()
                 if self._announcer is not None:
                     for line in (
-                        *answers(batch, self._session.name),
-                        *self._announcer.news(self.reporter.view, now_us()),
+                        *describe_command_results(batch, self._session.name),
+                        *self._announcer.poll(self.reporter.view, now_us()),
                     ):
-                        print(seen(line), flush=True)
+                        print(mask_controls(line), flush=True)
         except LostSupervisor as error:
             self.lost = str(error)
 
     @property
-    def over(self) -> bool:
+    def is_closed(self) -> bool:
         """Whether the lab has stopped, cleanly or not."""
         return bool(self.reporter.view.closed)
 
     @property
     def is_kept(self) -> bool:
-        return self.reporter.view.kept and not self.over
+        return self.reporter.view.kept and not self.is_closed
 
     def derive_verdict(self) -> RunVerdict:
         reporter = self.reporter
-        unknown = reporter.unjudged and f"the run could not be fully checked: {reporter.unjudged}"
+        unknown = reporter.inconclusive_reason and f"the run could not be fully checked: {reporter.inconclusive_reason}"
         lines = reporter.script.results.snapshot()
         return derive_verdict(
             lines, violated=reporter.violated, environment=self._describe_environment_failure(), unknown=unknown
@@ -162,7 +162,7 @@ class _HeadlessRun:
                 self._batch_received.clear()
                 await self._batch_received.wait()
 
-    async def act(self, for_us: Micros) -> None:
+    async def run_scenario(self, for_us: Micros) -> None:
         """Wait for the cluster, run the script, wait until `for_us` has passed, then run the final checks."""
         reporter = self.reporter
         try:
@@ -176,7 +176,7 @@ class _HeadlessRun:
         if self.failed or self._first_down:
             return
         zero_s = asyncio.get_running_loop().time()
-        await play(self._session, reporter.script, zero_s)
+        await run_script(self._session, reporter.script, zero_s)
         await asyncio.sleep(max(0.0, zero_s + for_us / SECOND - asyncio.get_running_loop().time()))
         with suppress(TimeoutError):
             await self._resume_if_frozen()
@@ -202,7 +202,7 @@ class _HeadlessRun:
     async def _resume_if_frozen(self) -> None:
         """Resume a frozen lab, which could neither meet expectations nor be checked."""
         if self.reporter.view.frozen:
-            complain("the lab was frozen at the end of the run; resuming it for the final checks", GOOD)
+            print_error("the lab was frozen at the end of the run; resuming it for the final checks", GOOD)
             await self._session.submit("thaw")
             await self._wait_until(lambda: not self.reporter.view.frozen, THAWED_DEADLINE_S)
 

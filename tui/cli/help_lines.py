@@ -10,7 +10,7 @@ import click
 
 from tui.cli.wrapping import wrap_words
 
-COLUMNS_OF_A_FILE = 200  # without a terminal, wide enough that nothing is rewrapped
+FALLBACK_COLUMNS = 200  # without a terminal, wide enough that nothing is rewrapped
 _SECOND_COLUMN_WIDTH_MIN = 20  # with less room for the second column, it moves below the first
 _TWO_COLUMNS = re.compile(r"( *)\S(.*\S)? {2,}(?=\S)")
 _COMMAND = re.compile(r" *(\S*/)?'?(faultline|jq|cat|echo) ")
@@ -18,7 +18,7 @@ _COMMAND = re.compile(r" *(\S*/)?'?(faultline|jq|cat|echo) ")
 
 class _NarrowHelp(click.HelpFormatter):
     def getvalue(self) -> str:
-        return folded(super().getvalue(), shutil.get_terminal_size((COLUMNS_OF_A_FILE, 0)).columns)
+        return rewrap_help(super().getvalue(), shutil.get_terminal_size((FALLBACK_COLUMNS, 0)).columns)
 
 
 class HelpContext(click.Context):
@@ -27,7 +27,7 @@ class HelpContext(click.Context):
     formatter_class = _NarrowHelp
 
 
-def folded(text: str, columns: int) -> str:
+def rewrap_help(text: str, columns: int) -> str:
     """Rewrap the blocks of `text` that exceed `columns`. Shell commands stay on one line, so they can be copied."""
     return "\n".join(line for block in _blocks(text.split("\n")) for line in _wrap_block(block, columns))
 

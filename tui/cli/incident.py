@@ -15,12 +15,12 @@ import msgspec
 from cluster.core.errors import UsageError
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
 from tui.cli.places import runs_home
-from tui.cli.typed_commands import as_typed
-from tui.modes.incidents.time_scale import scale_here, stretched_times_notice
+from tui.cli.typed_commands import with_launcher_name
+from tui.modes.incidents.time_scale import measure_scale, scale_notice
 from tui.option_types import DecimalNumber, corrected_spelling
 
 if TYPE_CHECKING:
-    from scenarios.card.model import Card
+    from scenarios.card.model import IncidentSpec
     from scenarios.records.outcome import Outcome
     from scenarios.verdict.report import Pair
 
@@ -41,7 +41,7 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
 SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
-SLUG_IF_ANY = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # else ""
+OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # else ""
 JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
 _RUNS_HELP = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
 RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
@@ -91,7 +91,7 @@ def runs_dir(wanted: str) -> Path:
     return path
 
 
-def named_backends(texts: Iterable[str], card: Card) -> dict[str, tuple[str, ...]]:
+def parse_backends(texts: Iterable[str], card: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
     from scenarios.run.servers import check_urls
 
@@ -105,8 +105,8 @@ def named_backends(texts: Iterable[str], card: Card) -> dict[str, tuple[str, ...
     return check_urls(card.backend, found, card.slug)
 
 
-def read_backends(
-    texts: Iterable[str], card: Card, runs: Iterable[Mapping[str, str]], scale: float | None
+def probe_backends(
+    texts: Iterable[str], card: IncidentSpec, runs: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
     """Parse `--backend` values and probe the servers that `runs` (the settings of each run) will use.
 
@@ -115,11 +115,11 @@ def read_backends(
     """
     from scenarios.run.external_servers import probe_external_servers
 
-    checked = named_backends(texts, card)
+    checked = parse_backends(texts, card)
     if scale is None:
-        scale = float(scale_here(card.scenario.core_share))
+        scale = float(measure_scale(card.scenario.core_share))
         if scale > 1:
-            progress(f"{card.slug}: {stretched_times_notice(scale)}")
+            progress(f"{card.slug}: {scale_notice(scale)}")
     possible = probe_external_servers(card, checked, runs, scale) if checked else scale
     if possible != scale:
         progress(
@@ -128,25 +128,25 @@ def read_backends(
     return checked, possible
 
 
-def put(document: Any, words: Callable[[], str], *, as_json: bool) -> None:
+def print_result(document: Any, words: Callable[[], str], *, as_json: bool) -> None:
     """Print a result to standard output: `document` as JSON, or the text that `words` returns."""
-    print(msgspec.json.encode(document).decode() if as_json else as_typed(words()), flush=True)
+    print(msgspec.json.encode(document).decode() if as_json else with_launcher_name(words()), flush=True)
 
 
-def tell_exits(outcomes: Iterable[Outcome]) -> None:
+def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
     """Report unexpected process exits on standard error, in case the JSON consumer reads only the verdict."""
     from scenarios.records.outcome import variant_name
 
     for outcome in outcomes:
         for exit in outcome.unexpected_exits:
-            progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.told}")
+            progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.description}")
 
 
 def exit_code(verdict: str) -> int:
     return _EXITS[verdict]
 
 
-def worst(outcomes: Iterable[Any]) -> int:
+def comparison_exit_code(outcomes: Iterable[Any]) -> int:
     """Return the exit code for runs that are only compared: ERROR and VACUOUS are failures, PASS and FAIL are not."""
     verdicts = {outcome.verdict for outcome in outcomes}
     if "ERROR" in verdicts:
@@ -154,11 +154,11 @@ def worst(outcomes: Iterable[Any]) -> int:
     return UNKNOWN if "VACUOUS" in verdicts else GOOD
 
 
-def exit_of_pair(found: Pair) -> int:
+def pair_exit_code(found: Pair) -> int:
     """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
     if found.good:
         return GOOD
-    return worst((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
+    return comparison_exit_code((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
 
 
 def progress(text: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.incident import JSON, RUNS, progress, put, runs_dir
+from tui.cli.incident import JSON, RUNS, print_result, progress, runs_dir
 from tui.cli.wrapping import wrap_report
 
 
@@ -19,13 +19,15 @@ def command(runs: str, as_json: bool) -> int:
     """
     from scenarios.catalog import entries, errors_of_unlisted, read_all
     from scenarios.verdict.judging import last_runs
-    from scenarios.verdict.report import document_of_list, words_of_list
+    from scenarios.verdict.report import format_incident_list, incident_list_to_json
 
     known = read_all()
     found = entries(known)
     kept = runs_dir(runs)
     last = {entry.row.slug: last_runs(kept, entry.row.slug) for entry in found if entry.card is not None}
-    put(document_of_list(found, last), lambda: wrap_report(words_of_list(found, last)), as_json=as_json)
+    print_result(
+        incident_list_to_json(found, last), lambda: wrap_report(format_incident_list(found, last)), as_json=as_json
+    )
     for why in errors_of_unlisted(known):
         progress(why)
     return USAGE if known.wrong else GOOD

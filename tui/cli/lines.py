@@ -22,36 +22,36 @@ from cluster.core.errors import FaultlineError, UsageError
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import CommandDone
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
-from cluster.text.plaintext import seen
-from tui.cli.announcer import Announcer, answers
+from cluster.text.plaintext import mask_controls
+from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE
 from tui.cli.input_lines import InputLines
 from tui.cli.places import config_file, state_home
-from tui.cli.script_player import Steps, derive_interactive_verdict, play_once_ready
+from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
 from tui.cli.script_report import script_rows
-from tui.cli.summary import farewell
-from tui.cli.typed_commands import as_typed
-from tui.modes.lab.controller import CheckedCommand, weighed
+from tui.cli.summary import format_exit_summary
+from tui.cli.typed_commands import with_launcher_name
+from tui.modes.lab.controller import CheckedCommand, check_command
 from tui.modes.lab.panes import plain_text
 from tui.modes.lab.summary import quit_sentence
-from tui.shell.config import merged_config
+from tui.shell.config import load_config
 from tui.shell.store import Store
 from tui.state import UiState
-from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, shell_waits
+from tui.terminal.suspend import SEND_BEFORE_SUSPEND_S, has_job_control
 
-LOOK_S = 0.1
+POLL_INTERVAL_S = 0.1
 WELCOME = (
     "Type a command and press enter. Type help to list the commands, or enter an empty line for the cluster status."
 )
-QUESTIONS: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
-    "": (plain_text.standing, "the cluster status. You can also type status"),
+QUERIES: dict[str, tuple[Callable[[ClusterView], list[str]], str]] = {
+    "": (plain_text.describe_status, "the cluster status. You can also type status"),
     "why": (plain_text.reasons, "why there is no leader, why writes do not commit, and which followers lag"),
     "nodes": (plain_text.nodes, "the state of every node. For a single node, type its name, such as n2"),
     "faults": (plain_text.faults, "the active faults and their numbers"),
-    "events": (plain_text.happened, "the most recent events"),
+    "events": (plain_text.describe_events, "the most recent events"),
 }
 
 
@@ -73,32 +73,37 @@ def attach_lines(run_dir: str, *, observe: bool) -> int:
     return asyncio.run(attached())
 
 
-def say(text: str) -> None:
+def print_line(text: str) -> None:
     """Print one sanitized line and flush it."""
-    print(seen(as_typed(text)), flush=True)
+    print(mask_controls(with_launcher_name(text)), flush=True)
 
 
 async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     home = state_home()
-    at_once = merged_config({}, os.environ, config_file(), home).of("leave") == "at-once"
+    at_once = load_config({}, os.environ, config_file(), home).of("leave") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), seat=session.name)
-    seat = Seat(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
-    lines = InputLines(source, seat.given, seat.no_more_lines, seat.ended)
+    seat = LineClient(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
+    lines = InputLines(source, seat.handle_line, seat.handle_eof, seat.terminate)
     loop = asyncio.get_running_loop()
     handlers = {
-        signal.SIGINT: seat.interrupted,
-        signal.SIGTERM: seat.ended,
-        signal.SIGHUP: seat.ended,
-        signal.SIGTSTP: seat.to_the_shell,
+        signal.SIGINT: seat.handle_interrupt,
+        signal.SIGTERM: seat.terminate,
+        signal.SIGHUP: seat.terminate,
+        signal.SIGTSTP: seat.suspend,
     }
     for number, handler in handlers.items():
         if signal.getsignal(number) is not signal.SIG_IGN:
             loop.add_signal_handler(number, handler)
     if seat.asks:
-        say(WELCOME)
+        print_line(WELCOME)
     async with asyncio.TaskGroup() as tasks:
-        works = (seat.hear(), seat.announce(), seat.submit(), play_once_ready(seat.store, session, seat.script))
+        works = (
+            seat.receive_events(),
+            seat.announce(),
+            seat.submit(),
+            run_script_when_ready(seat.store, session, seat.script),
+        )
         others = [tasks.create_task(work) for work in works]
         lines.start()
         await seat.left.wait()
@@ -107,16 +112,18 @@ async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
             task.cancel()
         await session.close()
     for label, text in script_rows(line.document() for line in seat.script.results.snapshot()):
-        say(plain_text.plain(f"{label}: {text}"))
+        print_line(plain_text.plain(f"{label}: {text}"))
     view = seat.store.view
-    say(plain_text.plain(f"The lab {farewell(view)}." if view.lab is not None else "The lab did not start."))
+    print_line(
+        plain_text.plain(f"The lab {format_exit_summary(view)}." if view.lab is not None else "The lab did not start.")
+    )
     if session.run_dir.exists():
         name = session.run_dir.name
-        say(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")
-    return seat.code()
+        print_line(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")
+    return seat.exit_code()
 
 
-class Seat:
+class LineClient:
     """A line-based client: sends the user's commands to a lab and prints its events as sentences.
 
     Attributes:
@@ -144,7 +151,7 @@ class Seat:
         self._signalled = False
         self._lost = ""
 
-    def code(self) -> int:
+    def exit_code(self) -> int:
         """Return the exit code: the checkers' verdict, unless the client was interrupted or lost its connection."""
         if self._signalled:
             return INTERRUPTED
@@ -156,13 +163,13 @@ class Seat:
 
     # ---- events from the lab ----------------------------------------------------------------------------------------
 
-    async def hear(self) -> None:
+    async def receive_events(self) -> None:
         """Process and announce events until the lab stops or the connection is lost."""
         try:
             async for batch in self._session.events():
                 self.store.feed(batch)
-                for line in answers(batch, self._session.name):
-                    say(line)
+                for line in describe_command_results(batch, self._session.name):
+                    print_line(line)
                 self._print_announcements()
                 for done in (
                     event for event in batch if isinstance(event, CommandDone) and event.seat == self._session.name
@@ -170,22 +177,22 @@ class Seat:
                     self._record_response(ok=done.ok)
         except FaultlineError as error:
             self._lost = str(error)
-            say(plain_text.plain(f"Lost the connection to the lab: {error}."))
+            print_line(plain_text.plain(f"Lost the connection to the lab: {error}."))
         self.left.set()
 
     async def announce(self) -> None:
         """Poll the announcer, so that a settled state is announced even when no events arrive."""
         while True:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             self._print_announcements()
 
     def _print_announcements(self) -> None:
-        for line in self._announcer.news(self.store.view, now_us()):
-            say(line)
+        for line in self._announcer.poll(self.store.view, now_us()):
+            print_line(line)
 
     # ---- user input -------------------------------------------------------------------------------------------------
 
-    def given(self, line: str) -> None:
+    def handle_line(self, line: str) -> None:
         """Handle one input line: a confirmation, a query or a lab command."""
         unconfirmed = self._command_to_confirm
         self._command_to_confirm = None
@@ -194,20 +201,20 @@ class Seat:
         if unconfirmed is not None and line.lower() in ((unconfirmed.typed,) if unconfirmed.typed else ("y", "yes")):
             self._enqueue(unconfirmed.text)
         elif unconfirmed is not None and line.lower() in ("", "n", "no"):
-            say("Cancelled.")
+            print_line("Cancelled.")
         elif line in ("q", "quit", "exit"):
             self._confirming_quit = leaving
             self.leave()
         elif line.split(" ")[0] in ("help", "h", "?"):
             for text in _help(line.partition(" ")[2].strip()):
-                say(text)
-        elif (line := "" if line == "status" else line) in QUESTIONS:
-            for text in QUESTIONS[line][0](self.store.view):
-                say(text)
+                print_line(text)
+        elif (line := "" if line == "status" else line) in QUERIES:
+            for text in QUERIES[line][0](self.store.view):
+                print_line(text)
             if not line:
-                self._announcer.told(self.store.view)
+                self._announcer.mark_announced(self.store.view)
         elif line in self.store.view.nodes:
-            say(plain_text.plain(plain_text.node(self.store.view, line)))
+            print_line(plain_text.plain(plain_text.node(self.store.view, line)))
         else:
             self._validate_and_enqueue(line)
 
@@ -215,7 +222,7 @@ class Seat:
         try:
             if self.store.ui.observer:
                 raise UsageError("this client is a read-only observer")
-            command = weighed(text, roster_of(self.store.view))
+            command = check_command(text, build_roster(self.store.view))
         except UsageError as error:
             verb = verb_at(text)
             more = (
@@ -225,15 +232,15 @@ class Seat:
             )
             # A column number is useless when spoken.
             problem = error.problem if isinstance(error, ParseError) else str(error)
-            say(f"Error: {plain_text.ended(problem)}{more}")
+            print_line(f"Error: {plain_text.with_full_stop(problem)}{more}")
             self._script_exit_code = USAGE
             return
         if not command.sentence or not self.asks:
             self._enqueue(command.text)
             return
         self._command_to_confirm = command
-        say(plain_text.plain(command.sentence))
-        say(f"Type {command.typed or 'yes'} to confirm, or enter an empty line to cancel.")
+        print_line(plain_text.plain(command.sentence))
+        print_line(f"Type {command.typed or 'yes'} to confirm, or enter an empty line to cancel.")
 
     def _enqueue(self, text: str) -> None:
         self._pending_count += 1
@@ -246,7 +253,7 @@ class Seat:
             try:
                 await self._session.submit(text)
             except FaultlineError as error:
-                say(f"Rejected: {error}")
+                print_line(f"Rejected: {error}")
                 self._record_response(ok=False)
 
     def _record_response(self, *, ok: bool) -> None:
@@ -256,7 +263,7 @@ class Seat:
 
     # ---- quitting ---------------------------------------------------------------------------------------------------
 
-    def no_more_lines(self) -> None:
+    def handle_eof(self) -> None:
         """Handle EOF: quit if interactive, or else exit once all responses have arrived."""
         if self.asks:
             self.leave()
@@ -276,31 +283,31 @@ class Seat:
             self.left.set()
             return
         self._confirming_quit = True
-        say(
+        print_line(
             plain_text.plain(
                 f"{ends} Type quit again to confirm, or type keep to leave the lab running after you quit."
             )
         )
 
-    def to_the_shell(self) -> None:
+    def suspend(self) -> None:
         """Handle Ctrl-Z: pause the event stream and suspend. The lab keeps running; `fg` resyncs to its state."""
-        if not shell_waits():
-            say("Cannot suspend: there is no parent shell with job control.")
+        if not has_job_control():
+            print_line("Cannot suspend: there is no parent shell with job control.")
             return
 
         def stop() -> None:
             os.kill(os.getpid(), signal.SIGSTOP)
-            self._session.come_back(self.store.jump)
+            self._session.resume_events(self.store.jump)
 
-        self._session.rest()
+        self._session.pause_events()
         asyncio.get_running_loop().call_later(SEND_BEFORE_SUSPEND_S, stop)
 
-    def interrupted(self) -> None:
+    def handle_interrupt(self) -> None:
         """Handle Ctrl-C like `quit`, but exit with the interrupt code."""
         self.leave()
         self._signalled = self.left.is_set()
 
-    def ended(self) -> None:
+    def terminate(self) -> None:
         """Exit at once, after a termination signal or the loss of the terminal."""
         self._signalled = True
         self.left.set()
@@ -309,7 +316,7 @@ class Seat:
 def _help(about: str) -> list[str]:
     """Return the help for one command, or the overview if `about` is empty."""
     if not about:
-        asking = [f"{word or 'An empty line'}: shows {what}." for word, (_, what) in QUESTIONS.items()]
+        asking = [f"{word or 'An empty line'}: shows {what}." for word, (_, what) in QUERIES.items()]
         verbs = ", ".join(verb.name for verb in VERBS)
         return [
             *asking,

@@ -10,14 +10,14 @@ import click
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
 from cluster.commands.verbs import VERBS
-from cluster.commands.verbs.drill import EXPECTED_OF_NODES
+from cluster.commands.verbs.drill import NODE_STATES
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
-from tui.cli.damaged_log import left_out
-from tui.cli.exits import GOOD, complain
-from tui.cli.mistakes import list_if_asked
+from tui.cli.damaged_log import describe_log_damage
+from tui.cli.exits import GOOD, print_error
+from tui.cli.mistakes import list_bugs_if_requested
 from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
 
@@ -59,7 +59,7 @@ Commands (the same as on the dashboard's command line):
 A target T is a node (n2), a list (n2,n3), a role, or one member of a role (followers.1).
 Roles are resolved when the line runs: {", ".join(ROLES)}.
 
-Node states for `expect`: {", ".join(EXPECTED_OF_NODES)}.
+Node states for `expect`: {", ".join(NODE_STATES)}.
 
 Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and other faults after 10 min.
 `heal` ends all faults.
@@ -78,9 +78,9 @@ Exit codes:
 
 
 def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from cluster.commands.toggles import mistakes
+    from cluster.commands.toggles import bug_settings
 
-    return [name for name in sorted(mistakes()) if name.startswith(incomplete)]
+    return [name for name in sorted(bug_settings()) if name.startswith(incomplete)]
 
 
 @click.command("live", epilog=EPILOG)
@@ -110,7 +110,7 @@ def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     multiple=True,
     metavar="BUG",
     shell_complete=_mistakes,
-    callback=list_if_asked,
+    callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
@@ -166,18 +166,18 @@ def command(
 
     With --headless, run a script and print a report instead.
     """
-    from tui.cli.dashboard import only_lines, run_dashboard
+    from tui.cli.dashboard import is_dumb_terminal, run_dashboard
 
-    lines = lines or (not headless and only_lines())
+    lines = lines or (not headless and is_dumb_terminal())
     is_script_optional = not script
     if lines and not sys.stdin.isatty():  # piped input is a script
         headless = True
         script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
     _check_required_options(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
-    from cluster.commands.toggles import mistakes
+    from cluster.commands.toggles import bug_settings
     from cluster.session.journal import check_recording_path
-    from cluster.supervisor.data import settled
+    from cluster.supervisor.data import apply_stored_membership
     from cluster.supervisor.profiles import PROFILES, check_spec, nodes_of
 
     spec = LabSpec(
@@ -185,7 +185,7 @@ def command(
         voters=voters or 0,
         seed=seed,
         profile=corrected_spelling(profile, PROFILES),
-        mistakes=tuple(corrected_spelling(name, mistakes()) for name in made),
+        mistakes=tuple(corrected_spelling(name, bug_settings()) for name in made),
         keep=keep,
         record=record,
         turns=messages,
@@ -193,7 +193,7 @@ def command(
         base_port=base_port or 0,
         workload_rate=rate,
     )
-    check_spec(spec := settled(spec))
+    check_spec(spec := apply_stored_membership(spec))
     if record:
         check_recording_path(record)
     steps = _script(script, nodes_of(spec), optional=is_script_optional)
@@ -233,15 +233,15 @@ def _check_data(data: str, nodes: tuple[NodeId, ...], *, damaged: bool) -> None:
 
 def _keep_readable_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
     """Replace each damaged log with its readable part, and report what is lost."""
-    from cluster.node.log_repair import mend
+    from cluster.node.log_repair import repair_log
 
     for node in nodes:
         if (data / node).exists():
-            found, kept = mend(data / node)
-            for line in left_out(found.damage, found.recovered_log.last[0], found.last_seen):
-                complain(f"{node}: {line}", GOOD)
+            found, kept = repair_log(data / node)
+            for line in describe_log_damage(found.damage, found.recovered_log.last[0], found.last_seen):
+                print_error(f"{node}: {line}", GOOD)
             if kept is not None:
-                complain(f"{node}: the damaged files were saved in {kept}", GOOD)
+                print_error(f"{node}: the damaged files were saved in {kept}", GOOD)
 
 
 def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
@@ -253,7 +253,7 @@ def _warn_about_missing_logs(data: Path, nodes: tuple[NodeId, ...]) -> None:
 
     emptied = [node for node in nodes if not has_log(data / node)]
     for node in emptied if len(emptied) < len(nodes) else ():
-        complain(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
+        print_error(f"{node} has no log in {data / node}: it starts empty, with no record of its earlier votes", GOOD)
 
 
 def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:

@@ -8,8 +8,18 @@ from typing import TYPE_CHECKING
 import click
 
 from tui.cli.exits import GOOD, VIOLATION
-from tui.cli.incident import SLUG, SLUG_HELP, named_backends, progress, put, read_backends, run_options, runs_dir, worst
-from tui.cli.run_in_series import run_one, run_stretched
+from tui.cli.incident import (
+    SLUG,
+    SLUG_HELP,
+    comparison_exit_code,
+    parse_backends,
+    print_result,
+    probe_backends,
+    progress,
+    run_options,
+    runs_dir,
+)
+from tui.cli.run_in_series import run_autoscaled, run_one
 from tui.cli.wrapping import wrap_report
 
 if TYPE_CHECKING:
@@ -27,36 +37,38 @@ def command(
     Each test is a variation of the incident whose verdict follows from the root cause. The actual verdict is compared
     with the expected one.
     """
-    from scenarios.card.model import choose
+    from scenarios.card.model import resolve_settings
     from scenarios.catalog import load
     from scenarios.run.external_servers import why_unusable
-    from scenarios.run.runner import RunOptions, drawn_seed
-    from scenarios.verdict.report import case, words_of_cases
+    from scenarios.run.runner import RunOptions, choose_seed
+    from scenarios.verdict.report import check_case, format_cases
 
     incident = load(slug)
     kept = runs_dir(runs)
     card = incident.card
-    given = named_backends(backends, incident.card)
+    given = parse_backends(backends, incident.card)
     cases_of = [
         (wanted, tuple(f"{name}={value}" for name, value in wanted.overrides.items()))
         for wanted in incident.play.METAMORPHIC
     ]
-    toggles = {wanted.name: choose(card, wanted.base, settings) for wanted, settings in cases_of}
+    toggles = {wanted.name: resolve_settings(card, wanted.base, settings) for wanted, settings in cases_of}
     # If no case can run on these servers, probing for the broken variant below reports the reason.
     left_out = {name: why for name, chosen in toggles.items() if (why := why_unusable(card, chosen, given))}
     possible = [chosen for name, chosen in toggles.items() if name not in left_out]
-    run_here = partial(run_one if scale is not None else run_stretched, incident, runs=kept)
-    urls, scale = read_backends(backends, card, possible or [card.toggles("broken")], scale)
-    seed = drawn_seed(seed)
+    run_here = partial(run_one if scale is not None else run_autoscaled, incident, runs=kept)
+    urls, scale = probe_backends(backends, card, possible or [card.variant_settings("broken")], scale)
+    seed = choose_seed(seed)
     cases: list[Case] = []
     for wanted, settings in cases_of:
         if wanted.name in left_out:
             progress(f"{slug}: {wanted.name}: skipped: {left_out[wanted.name]}")
             continue
         progress(f"{slug}: {wanted.name} …")
-        cases.append(case(wanted, run_here(RunOptions(wanted.base, settings, seed, scale, urls), first=not cases)))
+        cases.append(
+            check_case(wanted, run_here(RunOptions(wanted.base, settings, seed, scale, urls), first=not cases))
+        )
     document = {"slug": slug, "seed": seed, "cases": cases, "left_out": left_out}
-    put(document, lambda: wrap_report(words_of_cases(cases)), as_json=as_json)
+    print_result(document, lambda: wrap_report(format_cases(cases)), as_json=as_json)
     if all(found.good for found in cases):
         return GOOD
-    return worst(found.outcome for found in cases) or VIOLATION
+    return comparison_exit_code(found.outcome for found in cases) or VIOLATION

@@ -6,17 +6,17 @@ from collections.abc import Iterable
 
 import click
 
-from cluster.commands.mistakes import MISTAKES
-from tui.cli.typed_commands import as_typed
+from cluster.commands.mistakes import INJECTED_BUGS
+from tui.cli.typed_commands import with_launcher_name
 from tui.cli.wrapping import wrap_words
 
 LIST = "?"
 
 
-def listed(live: bool) -> str:
+def format_bug_list(live: bool) -> str:
     """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
     lines = []
-    for name, mistake in sorted(MISTAKES.items()):
+    for name, mistake in sorted(INJECTED_BUGS.items()):
         how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
         lines += [
             name,
@@ -26,9 +26,9 @@ def listed(live: bool) -> str:
     return "\n".join(lines)
 
 
-def list_if_asked(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
+def list_bugs_if_requested(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
     """Handle `--break`: print the list of bugs and exit if a value is "?", or else return the values."""
     if LIST in (names := tuple(names)):
-        click.echo(as_typed(listed(live=ctx.info_name == "live")))
+        click.echo(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
         ctx.exit(0)
     return names

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 
-def put_in_place(path: Path, data: bytes) -> None:
+def write_atomically(path: Path, data: bytes) -> None:
     """Replace a file atomically, so that a failed write keeps the previous content.
 
     Pipes, devices and symbolic links are preserved.

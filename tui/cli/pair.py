@@ -11,20 +11,20 @@ from cluster.core.errors import FaultlineError
 from tui.cli.incident import (
     SLUG,
     SLUG_HELP,
-    exit_of_pair,
+    pair_exit_code,
+    print_result,
+    probe_backends,
     progress,
-    put,
-    read_backends,
+    report_unexpected_exits,
     run_options,
     runs_dir,
-    tell_exits,
 )
 from tui.cli.run_in_series import run_one
 from tui.cli.wrapping import columns, wrap_report
-from tui.modes.incidents.time_scale import busier_since
+from tui.modes.incidents.time_scale import overload_warning
 
 if TYPE_CHECKING:
-    from scenarios.card.model import Card
+    from scenarios.card.model import IncidentSpec
     from scenarios.records.outcome import Outcome
     from scenarios.watch.differences import Differences
 
@@ -43,19 +43,19 @@ def command(
     """
     from scenarios.catalog import load
     from scenarios.records.outcome import variant_name
-    from scenarios.run.runner import RunOptions, drawn_seed
-    from scenarios.verdict.report import pair, words_of_pair
+    from scenarios.run.runner import RunOptions, choose_seed
+    from scenarios.verdict.report import compare_pair, format_pair
     from tui.modes.incidents.panes.differences import lines_of
 
     incident = load(slug)
     kept = runs_dir(runs)
-    urls, scale = read_backends(backends, incident.card, map(incident.card.toggles, VARIANTS), scale)
-    seed = drawn_seed(seed)
+    urls, scale = probe_backends(backends, incident.card, map(incident.card.variant_settings, VARIANTS), scale)
+    seed = choose_seed(seed)
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
         progress(f"{slug}: {variant_name(variant)} …")
         outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), kept, first=not outcomes))
-    found = pair(incident.card, *outcomes)
+    found = compare_pair(incident.card, *outcomes)
     differing = _differences(incident.card, outcomes)
 
     def words() -> str:
@@ -64,34 +64,34 @@ def command(
         )
         drill = incident.card.drill
         learnt = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if found.good else []
-        return "\n".join([wrap_report(words_of_pair(found)), *compared, *map(wrap_report, learnt)])
+        return "\n".join([wrap_report(format_pair(found)), *compared, *map(wrap_report, learnt)])
 
-    if not found.good and (why := busier_since(scale, incident.card.scenario.core_share)):
+    if not found.good and (why := overload_warning(scale, incident.card.scenario.core_share)):
         progress(f"{slug}: {why}")
-    put(
+    print_result(
         {**{name: getattr(found, name) for name in found.__struct_fields__}, "differences": differing},
         words,
         as_json=as_json,
     )
     if as_json:
-        tell_exits(outcomes)
-    return exit_of_pair(found)
+        report_unexpected_exits(outcomes)
+    return pair_exit_code(found)
 
 
-def _differences(card: Card, outcomes: list[Outcome]) -> Differences | None:
+def _differences(card: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
     """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
-    from scenarios.drill.effects import least_cure
-    from scenarios.watch.differences import differences
+    from scenarios.drill.effects import load_minimal_fix
+    from scenarios.watch.differences import compare_runs
     from scenarios.watch.fold import fold_all
-    from scenarios.watch.opening import told_of
+    from scenarios.watch.opening import load_updates
     from scenarios.watch.run_view import RunView
 
     if any(outcome.verdict == "ERROR" for outcome in outcomes):
         return None
     try:
         broken, canonical = (
-            fold_all(RunView(outcome=outcome), told_of(card, Path(outcome.run_dir))) for outcome in outcomes
+            fold_all(RunView(outcome=outcome), load_updates(card, Path(outcome.run_dir))) for outcome in outcomes
         )
     except FaultlineError:  # a run directory has been removed
         return None
-    return differences(broken, canonical, least_cure(card.scenario.slug, progress))
+    return compare_runs(broken, canonical, load_minimal_fix(card.scenario.slug, progress))

@@ -51,14 +51,14 @@ def _state_path() -> Path | None:
 
 
 def _user_dir(folder_of: Callable[[str], Path]) -> Path | None:
-    from cluster.processes.rundir import is_text
+    from cluster.processes.rundir import is_utf8
 
     try:
         path = folder_of("faultline")
     except RuntimeError:  # no HOME and no passwd entry, as in some containers
         return None
     # In that case, older versions of platformdirs return a relative path that starts with `~`.
-    return path if path.is_absolute() and is_text(path) else None
+    return path if path.is_absolute() and is_utf8(path) else None
 
 
 def _writable(path: Path) -> bool:

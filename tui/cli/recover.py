@@ -9,8 +9,8 @@ import click
 import msgspec
 
 from cluster.text.escaping import quote_path
-from tui.cli.damaged_log import left_out
-from tui.cli.typed_commands import as_typed
+from tui.cli.damaged_log import describe_log_damage
+from tui.cli.typed_commands import with_launcher_name
 
 
 @click.command("recover")
@@ -38,12 +38,12 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     recovered.
     """
     from cluster.node.recovery import recover
-    from cluster.supervisor.data import remember
+    from cluster.supervisor.data import write_membership
     from cluster.telemetry.control import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")
     done = recover(directory, target, nodes, damaged=damaged)
-    remember(target, LabSpec(nodes=nodes, voters=nodes), done.nodes)
+    write_membership(target, LabSpec(nodes=nodes, voters=nodes), done.nodes)
     if as_json:
         print(msgspec.json.encode(done).decode())
         return 0
@@ -52,9 +52,11 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
         f"Recovered up to entry {done.index} of term {done.term} "
         f"(keys: {done.keys}, log entries replayed: {done.entries}){torn}"
     )
-    for line in left_out(done.damage, done.index, done.last_seen):
+    for line in describe_log_damage(done.damage, done.index, done.last_seen):
         print(line)
-    print(as_typed(f"The new cluster is in {target}. To start it: faultline live --data {quote_path(target)}"))
+    print(
+        with_launcher_name(f"The new cluster is in {target}. To start it: faultline live --data {quote_path(target)}")
+    )
     print(
         "Writes stored only on the lost nodes are gone. The recovered data may include unacknowledged writes.",
         file=sys.stderr,

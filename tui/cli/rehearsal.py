@@ -16,8 +16,8 @@ import msgspec
 from scenarios.catalog import load
 from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.judging import last_good_pair
-from scenarios.verdict.report import pair
-from tui.modes.demo.panes.impact import recorded
+from scenarios.verdict.report import compare_pair
+from tui.modes.demo.panes.impact import recording_label
 from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import SIDES, IncidentView
 
@@ -55,7 +55,7 @@ class Rehearsal:
     async def close(self) -> None:
         await self._runs.close()
 
-    async def of(self, slug: str) -> RehearsalResult:
+    async def rehearse(self, slug: str) -> RehearsalResult:
         await self._runs.end()  # discard any run that is still waiting for its cue
         began_s = time.monotonic()
         self._runs.turn_to(slug)
@@ -79,7 +79,11 @@ class Rehearsal:
 
     def _is_ready(self, side: str) -> bool:
         run = self._runs.view.runs.get(side)
-        return run is not None and (run.phase == "waiting" or run.over) and not self._runs.view.earlier(side)
+        return (
+            run is not None
+            and (run.phase == "waiting" or run.over)
+            and not self._runs.view.is_from_earlier_session(side)
+        )
 
     def _is_finished(self, side: str) -> bool:
         run = self._runs.view.runs.get(side)
@@ -93,7 +97,9 @@ class Rehearsal:
             (f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), ""
         )
         broken, canonical = outcomes if len(outcomes) == len(SIDES) else (None, None)
-        found = pair(load(slug).card, broken, canonical) if broken is not None and canonical is not None else None
+        found = (
+            compare_pair(load(slug).card, broken, canonical) if broken is not None and canonical is not None else None
+        )
         good, why = (found.good, found.why) if found is not None else (False, "")
         return RehearsalResult(slug, good, verdicts, up_s, between_s, took_s, lost or why)
 
@@ -104,7 +110,7 @@ def _verdict(outcome: Outcome | None) -> str:
     return f"{outcome.verdict} {outcome.violations.count}" if outcome.violations.count else outcome.verdict
 
 
-def line_of(found: RehearsalResult, runs: Path) -> str:
+def format_rehearsal(found: RehearsalResult, runs: Path) -> str:
     """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
     verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in found.verdicts.items())
     headline = f"{found.slug:<26} {verdicts}  {found.took_s:.0f} s  {'ready' if found.good else 'NOT READY'}"
@@ -117,13 +123,13 @@ def line_of(found: RehearsalResult, runs: Path) -> str:
             "use the time to discuss the fixes"
         )
     if not found.good:
-        more.append(instead(runs, found.slug))
+        more.append(describe_fallback(runs, found.slug))
     return "\n".join([headline, *(f"{'':<26} {text}" for text in more)])
 
 
-def instead(runs: Path, slug: str) -> str:
+def describe_fallback(runs: Path, slug: str) -> str:
     """Describe what the demo will show if the incident fails again."""
     kept = last_good_pair(runs, slug)
     if kept is None:
         return "no recorded pair to fall back on: rehearse again, or skip this incident"
-    return f"if the incident fails again, the demo replays the pair {recorded(str(kept[0]))}"
+    return f"if the incident fails again, the demo replays the pair {recording_label(str(kept[0]))}"

@@ -12,7 +12,7 @@ import click
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
 from cluster.text.input_files import read_input, starts_with
-from cluster.text.plaintext import NotText, text_of
+from cluster.text.plaintext import TextDecodeError, decode_text
 
 if TYPE_CHECKING:
     from cluster.session.playback import Playback
@@ -44,16 +44,16 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
     if chapters:
         return _list_chapters(file, as_json)
     if Path(file).is_dir():
-        from tui.cli.watch import look_at
+        from tui.cli.watch import show_finished_run
 
-        return look_at(Path(file).absolute(), theme=theme, ascii_only=ascii_only)
-    from tui.cli.dashboard import need_terminal, only_lines, show
+        return show_finished_run(Path(file).absolute(), theme=theme, ascii_only=ascii_only)
+    from tui.cli.dashboard import is_dumb_terminal, require_terminal, show_session
     from tui.state import StatusText, UiState
 
-    if lines or only_lines():
+    if lines or is_dumb_terminal():
         return _print_as_text(file)
-    playback = opened(file)
-    need_terminal()
+    playback = open_playback(file)
+    require_terminal()
     if playback.note:
         print(f"faultline: {playback.note}", file=sys.stderr)
     ui = UiState(
@@ -63,19 +63,19 @@ def command(file: str, theme: str, ascii_only: bool, chapters: bool, lines: bool
         ascii=ascii_only,
         last=StatusText(playback.note.removeprefix(f"{file}: ")),
     )
-    return show(playback, playback.initial, ui, theme)
+    return show_session(playback, playback.initial, ui, theme)
 
 
 def _print_as_text(file: str) -> int:
     """Print the recording as the announcements of `live --lines`, each with its time."""
     from cluster.telemetry.fold import fold
     from cluster.telemetry.view import EMPTY
-    from cluster.text.plaintext import seen
+    from cluster.text.plaintext import mask_controls
     from tui.cli.announcer import Announcer
     from tui.modes.lab.panes.plain_text import plain
     from tui.widgets.drawing.spans import duration
 
-    playback = opened(file)
+    playback = open_playback(file)
     if playback.note:
         print(f"faultline: {playback.note}", file=sys.stderr)
     view = EMPTY
@@ -83,19 +83,19 @@ def _print_as_text(file: str) -> int:
     with closing(playback.recording) as recording:
         for number in range(recording.count):
             view = fold(view, recording.event(number))
-            for line in announcer.news(view, view.heard_us):
-                print(seen(f"{plain(duration(view.now_us - recording.began_us))}: {line}"))
+            for line in announcer.poll(view, view.latest_event_us):
+                print(mask_controls(f"{plain(duration(view.now_us - recording.began_us))}: {line}"))
     return 0
 
 
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
-    from tui.cli.incident import put
+    from tui.cli.incident import print_result
     from tui.widgets.drawing.spans import clock
 
     if Path(file).is_dir():
         raise UsageError(f"{file} is a directory: --chapters needs a recording")
-    playback = opened(file)
+    playback = open_playback(file)
     with closing(playback.recording) as recording:
         outline = recording.outline
         length_us = playback.length_us
@@ -109,26 +109,30 @@ def _list_chapters(file: str, as_json: bool) -> int:
     ]
     if outline.calm:
         lines.append("no faults or other events in this recording")
-    put(document, lambda: "\n".join(lines), as_json=as_json)
+    print_result(document, lambda: "\n".join(lines), as_json=as_json)
     if playback.note and not as_json:
         print(f"faultline: {playback.note}", file=sys.stderr)
     return 0
 
 
-def opened(file: str) -> Playback:
+def open_playback(file: str) -> Playback:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
     from cluster.session.recorded import MARK
-    from cluster.sim.repro import REPRO_BYTES_MAX, read
+    from cluster.sim.repro import REPRO_BYTES_MAX, decode_repro
     from tui.cli.repro_files import open_as_recording
 
     data = b"" if starts_with(file, MARK) else read_input(file, REPRO_BYTES_MAX)
-    return Playback(open_as_recording(read(data, file), file)) if _looks_like_json_object(data) else Playback.open(file)
+    return (
+        Playback(open_as_recording(decode_repro(data, file), file))
+        if _looks_like_json_object(data)
+        else Playback.open(file)
+    )
 
 
 def _looks_like_json_object(data: bytes) -> bool:
     """Return whether the data looks like a JSON object, in any supported text encoding."""
     try:
-        return text_of(data).lstrip().startswith("{")
-    except NotText:
+        return decode_text(data).lstrip().startswith("{")
+    except TextDecodeError:
         return False

@@ -9,7 +9,7 @@ from cluster.session.journal import Journal
 from cluster.session.recorded import MARK
 from cluster.session.recording import Recording
 from cluster.sim.flight_recorder import decompress_recording
-from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, is_same_run, read, try_replay
+from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
@@ -21,7 +21,7 @@ _RECORDING_HEADER = MARK + b"1\n"  # repro version 4 stores the frames of record
 
 def load_repro(path: str) -> Repro:
     """Read a repro file. Raise `UsageError`."""
-    return read(read_input(path, REPRO_BYTES_MAX), path)
+    return decode_repro(read_input(path, REPRO_BYTES_MAX), path)
 
 
 def describe_divergence(repro: Repro) -> str:

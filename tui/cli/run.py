@@ -10,12 +10,12 @@ from tui.cli.incident import (
     SLUG_HELP,
     VariantChoice,
     exit_code,
+    print_result,
+    probe_backends,
     progress,
-    put,
-    read_backends,
+    report_unexpected_exits,
     run_options,
     runs_dir,
-    tell_exits,
 )
 from tui.cli.wrapping import wrap_report
 
@@ -61,11 +61,11 @@ def command(
     Exit codes: 0 PASS, 1 FAIL, 2 usage error, 3 VACUOUS (the run proved nothing), 4 ERROR.
     """
     from scenarios.card.backends import needed_backends
-    from scenarios.card.model import choose
+    from scenarios.card.model import resolve_settings
     from scenarios.catalog import load
-    from scenarios.records.outcome import not_begun, variant_name
+    from scenarios.records.outcome import outcome_without_run, variant_name
     from scenarios.run.runner import RunOptions, run
-    from scenarios.verdict.report import words_of_run
+    from scenarios.verdict.report import format_run
 
     _check_output_options(watch=watch, lines=lines, as_json=as_json, without=without)
     incident = load(slug)
@@ -76,16 +76,18 @@ def command(
         if not as_json:
             duration_s = incident.card.scenario.duration_s * scale
             progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")
-    toggles = choose(incident.card, variant, settings)  # reject invalid settings first
+    toggles = resolve_settings(incident.card, variant, settings)  # reject invalid settings first
     # The dashboard can also run the other variant.
-    runs_of = [toggles, *map(incident.card.toggles, ("broken", "canonical"))] if watch else [toggles]
+    runs_of = [toggles, *map(incident.card.variant_settings, ("broken", "canonical"))] if watch else [toggles]
     try:
-        urls, scale = read_backends(backends, incident.card, runs_of, scale)
+        urls, scale = probe_backends(backends, incident.card, runs_of, scale)
     except EnvironmentFailed as failed:
         if not as_json:
             raise
         # With --json, a run that could not start still prints a report with the usual fields.
-        put(not_begun(slug, variant, toggles, seed or 0, scale or 1.0, str(failed)), str, as_json=True)
+        print_result(
+            outcome_without_run(slug, variant, toggles, seed or 0, scale or 1.0, str(failed)), str, as_json=True
+        )
         return exit_code("ERROR")
     options = RunOptions(variant, settings, seed, scale, urls, without)
     for unused in options.backends.keys() - needed_backends(incident.card.backend, toggles).keys():
@@ -95,15 +97,15 @@ def command(
 
         return watch_run(slug, options, runs_dir(runs), theme=theme, ascii_only=ascii_only)
     if lines:
-        from tui.cli.run_lines import run_by_ear
+        from tui.cli.run_lines import run_with_announcements
 
-        return run_by_ear(slug, options, runs_dir(runs))
+        return run_with_announcements(slug, options, runs_dir(runs))
     if not as_json:
         progress(f"{slug}: {variant_name(variant)} …")
     outcome = run(incident, options, runs_dir(runs))
-    put(outcome, lambda: wrap_report(words_of_run(outcome)), as_json=as_json)
+    print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     if as_json:
-        tell_exits([outcome])
+        report_unexpected_exits([outcome])
     return exit_code(outcome.verdict)
 
 

@@ -6,10 +6,10 @@ import asyncio
 from pathlib import Path
 
 from scenarios.watch.request import RunOptions
-from scenarios.watch.run_view import RunView, is_open
-from tui.cli.lines import say
-from tui.cli.watch_summary import leaving
-from tui.modes.incidents.panes.narrator import going
+from scenarios.watch.run_view import RunView, is_window_open
+from tui.cli.lines import print_line
+from tui.cli.watch_summary import summarize_session
+from tui.modes.incidents.panes.narrator import describe_progress
 from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes.plain_text import plain
@@ -29,15 +29,15 @@ class RunAnnouncer:
         state = _announced_state(run)
         if state != self._announced_state:
             self._announced_state = state
-            text, _ = going(view, self._side, run, at_onset=True)
-            say(plain(text))
+            text, _ = describe_progress(view, self._side, run, at_onset=True)
+            print_line(plain(text))
 
 
 def _announced_state(run: RunView) -> tuple[object, ...]:
-    return run.phase, bool(run.went_ns), tuple(bool(fault.ended_ns) for fault in run.faults), is_open(run)
+    return run.phase, bool(run.went_ns), tuple(bool(fault.ended_ns) for fault in run.faults), is_window_open(run)
 
 
-def run_by_ear(slug: str, asked: RunOptions, runs: Path) -> int:
+def run_with_announcements(slug: str, asked: RunOptions, runs: Path) -> int:
     """Run an incident with live announcements, and return the exit code of its verdict."""
     return asyncio.run(_run(slug, asked, runs))
 
@@ -45,7 +45,10 @@ def run_by_ear(slug: str, asked: RunOptions, runs: Path) -> int:
 async def _run(slug: str, asked: RunOptions, runs: Path) -> int:
     announcer = RunAnnouncer(asked.variant)
     incident_runs = IncidentRuns(
-        runs, announcer.changed, lambda text, bad: say(plain(text)), Settings(asked.seed, asked.scale, asked.backends)
+        runs,
+        announcer.changed,
+        lambda text, bad: print_line(plain(text)),
+        Settings(asked.seed, asked.scale, asked.backends),
     )
     try:
         await incident_runs.look(slug)
@@ -55,7 +58,7 @@ async def _run(slug: str, asked: RunOptions, runs: Path) -> int:
         await incident_runs.run(slug, (asked.variant,))
     finally:
         await incident_runs.close()
-    lines, code = leaving(slug, incident_runs.newest)
+    lines, code = summarize_session(slug, incident_runs.newest)
     for line in "\n".join(lines).splitlines():
-        say(plain(line.strip()))
+        print_line(plain(line.strip()))
     return code

@@ -21,9 +21,9 @@ from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import UiState
 from tui.tools.screenshots.catalog import (
+    ANIMATION,
     DEBUG_SHOT,
     DRILL_SHOT,
-    FILM,
     INCIDENT_SHOTS,
     RUNS,
     SHOTS,
@@ -33,9 +33,9 @@ from tui.tools.screenshots.catalog import (
 )
 
 # Recording attempts per run. Elections are random, so not every run has a stale leader beside a new one.
-TAKES = 4
+RECORDING_ATTEMPTS = 4
 DRILL_BATCHES = 24
-NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DEBUG_SHOT.name, FILM.name)
+NAMES = (*(shot.name for shot in (*SHOTS, *INCIDENT_SHOTS)), DRILL_SHOT.name, DEBUG_SHOT.name, ANIMATION.name)
 
 
 @click.command("screenshots")
@@ -53,10 +53,10 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
 
     Requires the development packages.
     """
-    from tui.tools.screenshots.svg import needed
+    from tui.tools.screenshots.svg import require_package
 
     for package in ("cairosvg", "PIL", "pyte"):
-        needed(package)
+        require_package(package)
     shots = [shot for shot in SHOTS if not chosen or shot.name in chosen]
     Path(out).mkdir(parents=True, exist_ok=True)
     with contextlib.ExitStack() as stack:
@@ -73,7 +73,7 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
             asyncio.run(_capture_drill(folder / "drill", Path(out)))
     if not chosen or DEBUG_SHOT.name in chosen:
         asyncio.run(_capture_debugger(Path(out)))
-    if not chosen or FILM.name in chosen:
+    if not chosen or ANIMATION.name in chosen:
         _record_animation(Path(out))
     return GOOD
 
@@ -83,25 +83,23 @@ def _print_progress(text: str) -> None:
 
 
 def _capture_lab(run: Run, shots: list[Shot], path: Path, out: Path) -> None:
-    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
 
     views = _views_of_shots(run, shots, path)
     for shot in shots:
-        write(
-            asyncio.run(picture_of_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name
-        )
+        write(asyncio.run(capture_dashboard(views[shot.name], shot.size, shot.keys)).svg, shot.size[0], out / shot.name)
         _print_progress(f"{out / shot.name}.svg and .png")
 
 
 def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
-    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
 
     view = asyncio.run(_load_or_run_pair(shot, runs))
     ui = UiState(screen=shot.screen).updated(IncidentState(slug=shot.slug))
     write(
-        asyncio.run(picture_of_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
+        asyncio.run(capture_dashboard(EMPTY, shot.size, shot.keys, ui, incidents=view)).svg,
         shot.size[0],
         out / shot.name,
     )
@@ -109,14 +107,14 @@ def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 
 
 async def _capture_drill(runs: Path, out: Path) -> None:
-    from scenarios.drill.kinds import card_of
+    from scenarios.drill.kinds import load_drill_spec
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
-    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
 
     shot = DRILL_SHOT
     options = DrillOptions(
-        card=card_of(shot.slug, shot.seed),
+        card=load_drill_spec(shot.slug, shot.seed),
         level=shot.level,
         batches=DRILL_BATCHES,
         seed=shot.seed,
@@ -136,7 +134,7 @@ async def _capture_drill(runs: Path, out: Path) -> None:
         while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
-            picture = await picture_of_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
+            picture = await capture_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
         await drill.close()
     if picture is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")
@@ -148,14 +146,14 @@ async def _capture_debugger(out: Path) -> None:
     from cluster.sim.debugger import Debugger
     from cluster.sim.setup import Setup
     from tui.modes.debugger.run import DebugRun
-    from tui.tools.screenshots.capture import picture_of_dashboard
+    from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
 
     shot = DEBUG_SHOT
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.play()
-    picture = await picture_of_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
+    picture = await capture_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
     write(picture.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
@@ -184,8 +182,8 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
 
 
 def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, ClusterView]:
-    """Return the view for each shot. Use the existing recording, or record up to `TAKES` times to get them all."""
-    attempts_left = 1 if path.exists() else TAKES
+    """Return the view for each shot. Use the existing recording, or record up to `RECORDING_ATTEMPTS` times to get them all."""
+    attempts_left = 1 if path.exists() else RECORDING_ATTEMPTS
     while True:
         if not path.exists():
             _record(run, path)
@@ -235,7 +233,7 @@ def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
 def _record_animation(out: Path) -> None:
     from tui.tools.screenshots.animation import record, write_gif
 
-    path = out / f"{FILM.name}.gif"
-    _print_progress(f"recording {FILM.name}: {FILM.seconds:.0f} s")
-    write_gif(record(FILM.arguments, FILM.size, FILM.acts, FILM.seconds), path)
+    path = out / f"{ANIMATION.name}.gif"
+    _print_progress(f"recording {ANIMATION.name}: {ANIMATION.seconds:.0f} s")
+    write_gif(record(ANIMATION.arguments, ANIMATION.size, ANIMATION.acts, ANIMATION.seconds), path)
     _print_progress(str(path))

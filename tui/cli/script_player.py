@@ -35,7 +35,7 @@ def is_cluster_ready(view: ClusterView) -> bool:
     )
 
 
-async def play_once_ready(store: Store, session: Session, script: ScriptTracker) -> None:
+async def run_script_when_ready(store: Store, session: Session, script: ScriptTracker) -> None:
     """Wait for time zero, then run the script. Its responses are taken from the events that `store` receives."""
     if not script.lines:
         return
@@ -48,10 +48,10 @@ async def play_once_ready(store: Store, session: Session, script: ScriptTracker)
     store.listen(check_ready)
     store.listen_to_events(script.feed)
     await ready.wait()
-    await play(session, script, asyncio.get_running_loop().time())
+    await run_script(session, script, asyncio.get_running_loop().time())
 
 
-async def play(session: Session, script: ScriptTracker, zero_s: float) -> None:
+async def run_script(session: Session, script: ScriptTracker, zero_s: float) -> None:
     """Submit each line at its time after `zero_s` (event loop time). Return once the last line is submitted."""
     loop = asyncio.get_running_loop()
     for index, line in enumerate(script.lines):

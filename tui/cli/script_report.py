@@ -7,7 +7,7 @@ from typing import Any
 
 from cluster.commands import display_command
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.text.plaintext import seen
+from cluster.text.plaintext import mask_controls
 
 # A label and its text.
 Row = tuple[str, str]
@@ -15,7 +15,7 @@ Row = tuple[str, str]
 
 def format_rows(rows: Iterable[Row]) -> list[str]:
     """Align the labels in a column. Keys and values are user text, so control characters are replaced."""
-    return [seen(f"{label:<10} {text}") for label, text in rows]
+    return [mask_controls(f"{label:<10} {text}") for label, text in rows]
 
 
 def outcome_label(outcome: str) -> str:

@@ -25,19 +25,19 @@ from cluster.commands.script import ScriptLine
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
 from cluster.runtime import native
-from cluster.sim.repro import repro_of, written
+from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.script_run import encode_script, parse_simulated_script
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup, display_fault_kind
-from cluster.sweep.seeds import Engine, Totals, document, in_turn, processes, sweep
+from cluster.sweep.seeds import Engine, Totals, build_report, process_pool_engine, serial_engine, sweep
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_script
-from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, complain
-from tui.cli.mistakes import list_if_asked
-from tui.cli.output_files import put_in_place
+from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
+from tui.cli.mistakes import list_bugs_if_requested
+from tui.cli.output_files import write_atomically
 from tui.cli.script_report import format_rows, script_rows
 from tui.cli.sim_repro import replay_repro
-from tui.cli.typed_commands import as_typed
+from tui.cli.typed_commands import with_launcher_name
 from tui.option_types import NumberRange, corrected_spelling
 
 EPILOG = """\b
@@ -117,7 +117,7 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     "mistakes",
     multiple=True,
     metavar="BUG",
-    callback=list_if_asked,
+    callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
 @click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
@@ -170,12 +170,12 @@ def command(
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
     default_faults = "none" if script else "all"
     default_steps = 1 if script else STEPS_DEFAULT
-    known = toggles.mistakes()
+    known = toggles.bug_settings()
     template = Setup(
         seed=0,
         nodes=nodes,
         steps=default_steps if steps is None else steps,
-        faults=faults_named(faults or default_faults),
+        faults=parse_fault_kinds(faults or default_faults),
         mistakes=tuple(corrected_spelling(name, known) for name in mistakes),
         calm=calm,
     )
@@ -187,15 +187,15 @@ def command(
     progress.end()
     repros, write_error = _write_repros(totals, Path(out))
     code, reason = _exit_status(totals, seeds[1] - seeds[0] + 1)
-    report = {**document(totals, repros), "exit_code": code}
+    report = {**build_report(totals, repros), "exit_code": code}
     print(
         json.dumps(report, ensure_ascii=False)
         if as_json
-        else as_typed(summary(report, has_injected_bug=bool(mistakes)))
+        else with_launcher_name(format_sweep_report(report, has_injected_bug=bool(mistakes)))
     )
     if write_error:
-        complain(write_error, ENVIRONMENT)
-    return complain(reason, code) if reason else code
+        print_error(write_error, ENVIRONMENT)
+    return print_error(reason, code) if reason else code
 
 
 def _script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
@@ -205,16 +205,16 @@ def _script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
 
 def _engine(address: str, jobs: int) -> Engine:
     if address:
-        from cluster.sweep.dask_engine import machines
+        from cluster.sweep.dask_engine import cluster_engine
 
-        return machines(address)
+        return cluster_engine(address)
     if jobs == 1:
-        return in_turn
+        return serial_engine
     check_limits(f"--jobs {jobs}", files=16 + 2 * jobs, processes=4 + 2 * jobs)  # two pipes and two threads for each
-    return processes(jobs)
+    return process_pool_engine(jobs)
 
 
-def faults_named(text: str) -> tuple[str, ...]:
+def parse_fault_kinds(text: str) -> tuple[str, ...]:
     """Parse a list such as "crash,partition", or "all" or "none", into stored fault names."""
     names = (corrected_spelling(part.strip(), (*FAULTS, *FAULT_ALIASES, "all", "none")) for part in text.split(","))
     wanted = tuple(dict.fromkeys(FAULT_ALIASES.get(name, name) for name in names))
@@ -240,7 +240,7 @@ def _write_repros(totals: Totals, folder: Path) -> tuple[dict[int, str], str]:
         path = folder / "-".join(("repro", *failure.outcome.setup.mistakes, f"{seed}.json"))
         try:
             folder.mkdir(parents=True, exist_ok=True)
-            put_in_place(path, written(repro_of(failure.smallest)))
+            write_atomically(path, encode_repro(build_repro(failure.smallest)))
         except OSError as error:
             return repros, f"{path}: {error.strerror}"
         repros[seed] = str(path)
@@ -268,7 +268,7 @@ class _Progress:
         if not self._advised and totals.wall_s > _PROGRESS_EVERY_S and left_s > WORTH_COMPILING_S:
             self._advised = True
             self.end()
-            complain(
+            print_error(
                 f"about {left_s / 60:.0f} minutes remaining; "
                 "`faultline compile` takes one minute and halves the time of later sweeps",
                 GOOD,
@@ -293,7 +293,7 @@ def _format_count(count: int, singular: str, plural: str = "") -> str:
     return f"{count:,} {singular if count == 1 else plural or singular + 's'}"
 
 
-def summary(report: Mapping[str, Any], *, has_injected_bug: bool = False) -> str:
+def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = False) -> str:
     """Format a sweep's report as text."""
     exercised = msgspec.convert(report["exercised"], dict[str, int])
     violations = report["violations"]

@@ -9,18 +9,18 @@ from pathlib import Path
 import msgspec
 
 from cluster.commands import display_command
-from cluster.sim.repro import SIMULATOR_REVISION, Repro, is_same_run, repro_of, try_replay, written
+from cluster.sim.repro import SIMULATOR_REVISION, Repro, build_repro, encode_repro, is_same_run, try_replay
 from cluster.sim.repro_search import search_for_violation
 from cluster.sim.run import Outcome
 from cluster.sim.setup import display_fault_kind
 from cluster.sim.shrink import shrink
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
-from cluster.text.plaintext import seen
-from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, complain
-from tui.cli.output_files import put_in_place
+from cluster.text.plaintext import mask_controls
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.output_files import write_atomically
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro
-from tui.cli.typed_commands import as_typed
+from tui.cli.typed_commands import with_launcher_name
 
 
 class _Finding(msgspec.Struct, frozen=True):
@@ -52,9 +52,9 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
     replayed = _finding_of(outcome)
     search = None
     if not same:
-        complain(f"{path}: {describe_divergence(repro)}", GOOD)
+        print_error(f"{path}: {describe_divergence(repro)}", GOOD)
     if not same and repro.monitor and not repro.edited and replayed.monitor != repro.monitor:
-        complain(
+        print_error(
             f"searching seeds {seeds[0]}..{seeds[-1]} for the stored violation ({display_check(repro.monitor)})", GOOD
         )
         search = _search_and_save(repro, seeds, out / f"{Path(path).stem}-found.json")
@@ -62,7 +62,7 @@ def replay_repro(path: str, seeds: range, out: Path, *, as_json: bool) -> int:
     if as_json:
         print(json.dumps(_build_document(repro, outcome, search), ensure_ascii=False))
     else:
-        print(as_typed("\n".join(map(seen, _report_lines(repro, path, outcome, search)))))
+        print(with_launcher_name("\n".join(map(mask_controls, _report_lines(repro, path, outcome, search)))))
 
     if replayed.monitor or (search is not None and search.violation is not None):
         return VIOLATION
@@ -87,9 +87,9 @@ def _search_and_save(repro: Repro, seeds: range, file: Path) -> _Search:
     saved = str(file)
     try:
         file.parent.mkdir(parents=True, exist_ok=True)
-        put_in_place(file, written(repro_of(smallest)))
+        write_atomically(file, encode_repro(build_repro(smallest)))
     except OSError as error:
-        complain(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
+        print_error(f"{file}: {error.strerror}", ENVIRONMENT)  # the violation is still reported
         saved = ""
     return _Search(result.runs, smallest.setup.seed, _finding_of(smallest), saved)
 

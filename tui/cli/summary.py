@@ -9,16 +9,16 @@ from cluster.commands import display_command
 from cluster.core.types import SECOND
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.quorum import present_leader
+from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView
-from cluster.text.plaintext import seen
+from cluster.text.plaintext import mask_controls
 from tui.cli.script_report import Row, format_rows, outcome_label, script_rows
 from tui.modes.lab.panes.plain_text import plain
 
 _TIME_ORIGINS = "counted from lab start; script times count from the first leader"
 
 
-def farewell(view: ClusterView) -> str:
+def format_exit_summary(view: ClusterView) -> str:
     """Summarize a lab in one line when the user quits: run time, faults, operations and check results."""
     if view.lab is None:
         return "the lab did not start"
@@ -42,12 +42,12 @@ def farewell(view: ClusterView) -> str:
     return " · ".join(parts)
 
 
-def at_a_glance(view: ClusterView) -> str:
+def format_lab_status(view: ClusterView) -> str:
     """Summarize a running lab for a list: `5 nodes, 4:12, leader n2, 2 faults, kept`."""
     if view.lab is None:
         return "starting"
-    minutes, seconds = divmod(max(0, view.heard_us - view.lab.at_us) // SECOND, 60)
-    leader = present_leader(view)
+    minutes, seconds = divmod(max(0, view.latest_event_us - view.lab.at_us) // SECOND, 60)
+    leader = current_leader(view)
     parts = [
         _format_count(len(view.nodes), "node"),
         f"{minutes}:{seconds:02}",
@@ -61,14 +61,14 @@ def _format_count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def summary(report: dict[str, Any]) -> str:
+def format_report(report: dict[str, Any]) -> str:
     """Format a headless report as a table."""
     return "\n".join([_heading(report), *format_rows(_rows(report))])
 
 
-def spoken_summary(report: dict[str, Any]) -> str:
+def format_spoken_report(report: dict[str, Any]) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
-    rows = (seen(f"{label.replace('#', '')}: {text}") for label, text in _rows(report))
+    rows = (mask_controls(f"{label.replace('#', '')}: {text}") for label, text in _rows(report))
     return plain("\n".join([_heading(report), *rows]))
 
 
@@ -84,7 +84,7 @@ def _rows(report: dict[str, Any]) -> list[Row]:
         ("leaders", ", ".join(f"{x['node']} (term {x['term']})" for x in report["leaders"]) or "none"),
         *([("times", _TIME_ORIGINS)] if report["script"] else []),
         *[(f"fault #{fault['id']}", _fault(fault)) for fault in report["faults"]],
-        *[("unexpected", ended(found)) for found in report["unexpected_exits"]],
+        *[("unexpected", describe_unexpected_exit(found)) for found in report["unexpected_exits"]],
         *_truncation_rows(report, "unexpected_exits", "unexpected exits"),
         *script_rows(report["script"]),
         *[_other_command_row(entry) for entry in report["other_commands"] if entry["outcome"] != CommandOutcome.DONE],
@@ -138,7 +138,7 @@ def _until(ended_ms: float | None) -> str:
     return "to the end" if ended_ms is None else f"to {ended_ms / 1000:.1f} s"
 
 
-def ended(found: dict[str, Any]) -> str:
+def describe_unexpected_exit(found: dict[str, Any]) -> str:
     """Describe an unexpected exit: `n2 exited at 4.2 s: SIGKILL from outside`."""
     who = found["process"] if found["process"].startswith("n") else f"client {found['process']}"
     return f"{who} exited at {found['at_ms'] / 1000:.1f} s: {found['how']}"

@@ -11,7 +11,7 @@ STARTED_AS = "FAULTLINE_STARTED_AS"  # path by which the launcher script was inv
 _COMMAND = re.compile(r"(?<![\w./:=-])faultline(?=`| +(--?[a-z]|[a-z]+\b))")
 
 
-def as_typed(text: str) -> str:
+def with_launcher_name(text: str) -> str:
     """Replace `faultline` in commands with the launcher's path, unless `faultline` is on PATH.
 
     Only an occurrence followed by a subcommand, an option or a closing backquote counts as a command.
@@ -19,9 +19,9 @@ def as_typed(text: str) -> str:
     name = os.environ.get(STARTED_AS, "")
     if "/" not in name or "faultline" not in text or shutil.which("faultline"):
         return text
-    from tui.cli import Commands
+    from tui.cli import LazyCommandGroup
 
     name = shlex.quote(name)
     return _COMMAND.sub(
-        lambda found: name if (found[1] or "-")[0] == "-" or found[1] in Commands.HELP else found[0], text
+        lambda found: name if (found[1] or "-")[0] == "-" or found[1] in LazyCommandGroup.HELP else found[0], text
     )

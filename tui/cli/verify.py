@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from tui.cli.incident import JSON, exit_code, put
+from tui.cli.incident import JSON, exit_code, print_result
 from tui.cli.wrapping import wrap_report
 
 
@@ -20,8 +20,8 @@ def command(run_dir: Path, as_json: bool) -> int:
     """
     from cluster.processes.rundir import absolute
     from scenarios.verdict.judging import verify
-    from scenarios.verdict.report import words_of_run
+    from scenarios.verdict.report import format_run
 
     outcome = verify(absolute(run_dir))
-    put(outcome, lambda: wrap_report(words_of_run(outcome)), as_json=as_json)
+    print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)
     return exit_code(outcome.verdict)

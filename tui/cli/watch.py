@@ -23,25 +23,25 @@ if TYPE_CHECKING:
 
 def watch_run(slug: str, asked: RunOptions, runs: Path, *, theme: str, ascii_only: bool) -> int:
     """Show a run until the user quits. Return the exit code of the runs started here, or 0 if there were none."""
-    from tui.cli.dashboard import need_terminal
+    from tui.cli.dashboard import require_terminal
 
-    need_terminal()
+    require_terminal()
     pane = 1 + SIDES.index(asked.variant)
     ui = UiState(screen="run", pane=pane, ascii=ascii_only, lab=False)
     ui = ui.updated(IncidentState(slug=slug, side=asked.variant))
     return asyncio.run(_watch(slug, asked, runs, theme, ui))
 
 
-def look_at(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
+def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
     """Open a finished run from its records. Raise `UsageError`, before the UI starts, if it is not a run directory."""
     from scenarios.records import Records, RecordsBroken
-    from tui.cli.dashboard import need_terminal
+    from tui.cli.dashboard import require_terminal
 
     try:
         slug = Records(run_dir).params().slug
     except RecordsBroken as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
-    need_terminal()
+    require_terminal()
     ui = UiState(screen="run", ascii=ascii_only, lab=False).updated(IncidentState(slug=slug))
     return asyncio.run(
         _run_dashboard(ui, theme, run_dir.parent, lambda app: app.context.controller(IncidentsMode).visit(run_dir))
@@ -50,17 +50,17 @@ def look_at(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
 
 async def _run_dashboard(ui: UiState, theme: str, runs: Path, begin: Callable[[FaultlineApp], None]) -> int:
     from tui.app import DashboardOptions
-    from tui.cli.dashboard import configured_app, run_app
+    from tui.cli.dashboard import build_app, run_app
 
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs)], begin))
     return INTERRUPTED if await run_app(app, session) else GOOD
 
 
 async def _watch(slug: str, asked: RunOptions, runs: Path, theme: str, ui: UiState) -> int:
     from tui.app import DashboardOptions
-    from tui.cli.dashboard import configured_app, run_app
-    from tui.cli.watch_summary import leaving
+    from tui.cli.dashboard import build_app, run_app
+    from tui.cli.watch_summary import summarize_session
     from tui.modes.incidents.runs import Settings
 
     def begin(app: FaultlineApp) -> None:
@@ -68,9 +68,9 @@ async def _watch(slug: str, asked: RunOptions, runs: Path, theme: str, ui: UiSta
 
     settings = Settings(asked.seed, asked.scale, asked.backends)
     session = IdleSession()
-    app = configured_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, settings)], begin))
+    app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, settings)], begin))
     signalled = await run_app(app, session)
-    lines, code = leaving(slug, app.context.controller(IncidentsMode).runs.newest)
+    lines, code = summarize_session(slug, app.context.controller(IncidentsMode).runs.newest)
     for line in lines:
         print(line)
     return INTERRUPTED if signalled else code

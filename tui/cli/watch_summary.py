@@ -11,15 +11,15 @@ from collections.abc import Mapping
 
 from scenarios.catalog import entry
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.verdict.report import pair, words_of_pair, words_of_run
+from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
-from tui.cli.incident import exit_code, exit_of_pair, worst
-from tui.modes.incidents.runs import ENDED, card_of
+from tui.cli.incident import comparison_exit_code, exit_code, pair_exit_code
+from tui.modes.incidents.runs import ENDED, build_incident_card
 from tui.modes.incidents.view import SIDES
 
 
-def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
+def summarize_session(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[str], int]:
     """Return the summary lines and exit code for `slug`. `newest` maps (slug, variant) to the session's latest run."""
     runs = {side: newest[slug, side] for side in SIDES if (slug, side) in newest}
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
@@ -29,8 +29,10 @@ def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[
     codes = [GOOD]
     for side, run in runs.items():
         if run.outcome is not None:
-            lines.append(words_of_run(run.outcome))
-            codes.append(worst([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict))
+            lines.append(format_run(run.outcome))
+            codes.append(
+                comparison_exit_code([run.outcome]) if len(runs) == len(SIDES) else exit_code(run.outcome.verdict)
+            )
         else:
             early = run.lost in ("", ENDED)
             lines.append(
@@ -44,12 +46,12 @@ def leaving(slug: str, newest: Mapping[tuple[str, str], RunView]) -> tuple[list[
 def _of_pair(slug: str, broken: Outcome, canonical: Outcome) -> tuple[list[str], int]:
     found = entry(slug)
     assert found.card is not None, "an incident that ran has a spec"
-    if why_not_comparable := card_of(found).why_not_comparable(broken, canonical):
+    if why_not_comparable := build_incident_card(found).why_not_comparable(broken, canonical):
         lines = [
-            words_of_run(broken),
-            words_of_run(canonical),
+            format_run(broken),
+            format_run(canonical),
             f"✗ the two runs cannot be compared: {why_not_comparable}",
         ]
-        return lines, worst((broken, canonical)) or UNKNOWN
-    both = pair(found.card, broken, canonical)
-    return [words_of_pair(both)], exit_of_pair(both)
+        return lines, comparison_exit_code((broken, canonical)) or UNKNOWN
+    both = compare_pair(found.card, broken, canonical)
+    return [format_pair(both)], pair_exit_code(both)

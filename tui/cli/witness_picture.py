@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from cluster.check.models import State
-from cluster.check.witness import Shown, Witness
+from cluster.check.witness import Witness, WitnessOperation
 from tui.cli.wrapping import wrap_words
 
 WIDTH = 80
@@ -26,26 +26,26 @@ _COLUMN_GAP_MIN = 2
 _UNITS_NS = ((1_000_000, "ms"), (1_000, "µs"), (1, "ns"))
 
 
-def picture(witness: Witness, width: int = WIDTH) -> list[str]:
+def draw_witness(witness: Witness, width: int = WIDTH) -> list[str]:
     """Return the lanes and the operation table. A large witness shows only its last operations, with a note."""
     shown = witness.shown[-OPERATIONS_MAX:]
     omitted = len(witness.shown) - len(shown)
     lines = [*_lanes(shown, width), "", *_operation_rows(shown, width)]
     if omitted:
-        lines += wrapped(f"({omitted} earlier operations omitted; see --json)", width)
+        lines += wrap_to_width(f"({omitted} earlier operations omitted; see --json)", width)
     return lines
 
 
 # ---- lanes ----------------------------------------------------------------------------------------------------------
 
 
-def _lanes(shown: Sequence[Shown], width: int) -> list[str]:
+def _lanes(shown: Sequence[WitnessOperation], width: int) -> list[str]:
     processes = list(dict.fromkeys(entry.operation.process for entry in shown))
     names = {process: _shorten_name(f"process {process}") for process in processes}
     margin = max(map(len, names.values())) + 2
     if len(processes) > LANES_MAX:
         return []
-    labels = [f" {letter} {did(entry)} " for letter, entry in zip(_LETTERS, shown, strict=False)]
+    labels = [f" {letter} {describe_operation(entry)} " for letter, entry in zip(_LETTERS, shown, strict=False)]
     labels, columns, end = _shorten_labels(shown, labels, width - margin)
     lines = []
     for process in processes:
@@ -63,7 +63,9 @@ def _shorten_name(name: str) -> str:
     return name if len(name) <= _NAME_MAX else f"{name[:half]}…{name[1 - half :]}"
 
 
-def _shorten_labels(shown: Sequence[Shown], labels: list[str], room: int) -> tuple[list[str], dict[int, int], int]:
+def _shorten_labels(
+    shown: Sequence[WitnessOperation], labels: list[str], room: int
+) -> tuple[list[str], dict[int, int], int]:
     """Reduce the longest labels to their letters until the lanes fit in `room`.
 
     Return the labels, the column of each history position, and the last column.
@@ -79,7 +81,7 @@ def _shorten_labels(shown: Sequence[Shown], labels: list[str], room: int) -> tup
     return labels, {place: column * (room - 1) // end for place, column in columns.items()}, room - 1
 
 
-def _columns(shown: Sequence[Shown], labels: Sequence[str]) -> tuple[dict[int, int], int]:
+def _columns(shown: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[dict[int, int], int]:
     """Assign each history position the leftmost column that the labels allow. Also return the last column."""
     columns: dict[int, int] = {}
     last = -_COLUMN_GAP_MIN
@@ -90,7 +92,7 @@ def _columns(shown: Sequence[Shown], labels: Sequence[str]) -> tuple[dict[int, i
     return columns, max(last, *open_, 0)
 
 
-def _draw(lane: list[str], entry: Shown, label: str, columns: dict[int, int]) -> None:
+def _draw(lane: list[str], entry: WitnessOperation, label: str, columns: dict[int, int]) -> None:
     left = columns[entry.begun]
     right = len(lane) - 1 if entry.ended is None else columns[entry.ended]
     lane[left : right + 1] = ("┄" if entry.ended is None else "─") * (right + 1 - left)
@@ -106,7 +108,7 @@ def _draw(lane: list[str], entry: Shown, label: str, columns: dict[int, int]) ->
 # ---- operation table ------------------------------------------------------------------------------------------------
 
 
-def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
+def _operation_rows(shown: Sequence[WitnessOperation], width: int) -> list[str]:
     rows = []
     times = [
         time
@@ -119,7 +121,9 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
     for letter, entry in zip(_LETTERS, shown, strict=False):
         operation = entry.operation
         who = f"process {operation.process}" + (f" at {operation.node}" if operation.node else "")
-        rows.append((letter, did(entry), who, _format_interval(entry, since_ns, *unit), f"line {operation.line}"))
+        rows.append(
+            (letter, describe_operation(entry), who, _format_interval(entry, since_ns, *unit), f"line {operation.line}")
+        )
     # Overlong rows are wrapped separately and do not affect the column widths.
     narrow = [row for row in rows if len("  ".join(row)) + 2 <= width] or rows
     widths = [max(len(row[column]) for row in narrow) for column in range(5)]
@@ -136,28 +140,28 @@ def _operation_rows(shown: Sequence[Shown], width: int) -> list[str]:
             lines.append(line)
         if entry.could_see is not None:
             label = "possible current values:" if entry.operation.f == "cas" else "valid results:"
-            lines += _indented(f"{label} {either(entry.could_see, entry.more)}", width)
+            lines += _indented(f"{label} {format_alternatives(entry.could_see, entry.more)}", width)
     return lines
 
 
 def _indented(text: str, width: int, mark: str = "") -> list[str]:
-    first, *rest = wrapped(text, width - 5)
+    first, *rest = wrap_to_width(text, width - 5)
     return [(mark or " " * 5) + first, *(" " * 5 + line for line in rest)]
 
 
-def did(entry: Shown) -> str:
+def describe_operation(entry: WitnessOperation) -> str:
     """Describe an operation, such as `cas 1 → 2` or `write 3 failed`."""
     operation = entry.operation
-    what = value_in_words(operation.value)
+    what = format_value(operation.value)
     if operation.f == "cas":
-        what = f"{value_in_words(operation.expect)} → {what}"
+        what = f"{format_value(operation.expect)} → {what}"
     elif operation.said in ("delete", "del"):
         what = ""
     failed = " failed" if operation.outcome == "fail" else ""
     return f"{operation.said} {what}".strip() + failed
 
 
-def value_in_words(value: State) -> str:
+def format_value(value: State) -> str:
     """Format a value, or `nil` for None. Elide the middle of a very long value."""
     if value is None:
         return "nil"
@@ -167,7 +171,7 @@ def value_in_words(value: State) -> str:
     return f"{value[: VALUE_MAX // 2]} …({left_out:,} characters omitted; see --json)… {value[-VALUE_MAX // 2 :]}"
 
 
-def _format_interval(entry: Shown, since_ns: int, size: int, unit: str) -> str:
+def _format_interval(entry: WitnessOperation, since_ns: int, size: int, unit: str) -> str:
     """Format an operation's invocation and return times, relative to `since_ns`."""
     operation = entry.operation
     ended = "unknown" if operation.outcome == "info" else "open"
@@ -178,9 +182,9 @@ def _format_interval(entry: Shown, since_ns: int, size: int, unit: str) -> str:
     return f"{(operation.invoked_ns - since_ns) / size:.3f} – {ended}"
 
 
-def either(values: Iterable[State], more: bool = False) -> str:
+def format_alternatives(values: Iterable[State], more: bool = False) -> str:
     """Format values as `1, 2 or nil`. With `more`, end the list with "others"."""
-    words = [value_in_words(value) for value in values]
+    words = [format_value(value) for value in values]
     if not words:
         return "none"
     if more:
@@ -188,6 +192,6 @@ def either(values: Iterable[State], more: bool = False) -> str:
     return " or ".join((", ".join(words[:-1]), words[-1])) if len(words) > 1 else words[0]
 
 
-def wrapped(text: str, width: int = WIDTH) -> list[str]:
+def wrap_to_width(text: str, width: int = WIDTH) -> list[str]:
     """Wrap text to `width`, splitting words that are longer than a line."""
     return wrap_words(text, width, split_long=True)

@@ -22,7 +22,7 @@ class HasKeyboard(Protocol):
     keyboard: Keyboard
 
 
-class Actions(Provider):
+class ActionProvider(Provider):
     """Provides every action that is available to the user on the current screen."""
 
     def _offered_actions(self) -> Iterable[tuple[Action, Callable[[], None]]]:

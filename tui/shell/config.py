@@ -27,12 +27,12 @@ from tui.state import HISTORY_MAX
 
 FILE_NAME = "config.toml"
 CHOICES_NAME = "choices.json"
-COMPLAINTS_MAX = 20
+WARNINGS_MAX = 20
 OSC52 = "osc52"
 AUTO = "auto"
 # Keys in the choices file: whether the user has ever sent a command, and the command history, oldest first.
-GAVE_A_COMMAND = "begun"
-LINES = "lines"
+SENT_COMMAND_KEY = "begun"
+HISTORY_KEY = "lines"
 
 
 class Setting(NamedTuple):
@@ -81,7 +81,7 @@ def _theme_named(text: str) -> str:
     return theme_named(text, {*BUILTIN_THEMES, *(theme.name for theme in THEMES), AUTO})
 
 
-class Value(msgspec.Struct, frozen=True):
+class SettingValue(msgspec.Struct, frozen=True):
     """The effective value of a setting.
 
     Attributes:
@@ -103,7 +103,7 @@ class Config(msgspec.Struct, frozen=True):
         lines: The command history, oldest first.
     """
 
-    values: dict[str, Value] = {}
+    values: dict[str, SettingValue] = {}
     complaints: tuple[str, ...] = ()
     newcomer: bool = False
     lines: tuple[str, ...] = ()
@@ -114,7 +114,7 @@ class Config(msgspec.Struct, frozen=True):
         return self.values[name].text if name in self.values else SETTINGS[name].default
 
 
-def merged_config(
+def load_config(
     options: Mapping[str, str],
     environment: Mapping[str, str],
     file: Path | None,
@@ -133,25 +133,25 @@ def merged_config(
     values = {}
     for name in names:
         setting = SETTINGS[name]
-        values[name] = Value(setting.default, "default", chosen=True)
+        values[name] = SettingValue(setting.default, "default", chosen=True)
         for key in _spellings(name):
             if chosen := _accepted_value(setting, kept.get(key)):
-                values[name] = Value(chosen, "last choice", chosen=True)
+                values[name] = SettingValue(chosen, "last choice", chosen=True)
         for key in _spellings(name):
             values[name] = from_file.get(key, values[name])
         for key in _spellings(name):
             variable = f"FAULTLINE_{key.upper()}"
             given = environment.get(variable, "")
             if given and (accepted := _accepted_value(setting, given)):
-                values[name] = Value(accepted, variable, chosen=False)
+                values[name] = SettingValue(accepted, variable, chosen=False)
             elif given:
                 complaints.append(f"{variable}={given}: expected {setting.expected}")
         if options.get(name):
-            values[name] = Value(options[name], "option", chosen=False)
-    before = kept.get(LINES)
+            values[name] = SettingValue(options[name], "option", chosen=False)
+    before = kept.get(HISTORY_KEY)
     lines = tuple(line for line in before if isinstance(line, str)) if isinstance(before, list) else ()
     return Config(
-        values, tuple(complaints[:COMPLAINTS_MAX]), newcomer=GAVE_A_COMMAND not in kept, lines=lines[-HISTORY_MAX:]
+        values, tuple(complaints[:WARNINGS_MAX]), newcomer=SENT_COMMAND_KEY not in kept, lines=lines[-HISTORY_MAX:]
     )
 
 
@@ -165,7 +165,7 @@ def _accepted_value(setting: Setting, value: object) -> str:
 # ---- config.toml --------------------------------------------------------------------------------------------------
 
 
-def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, Value], list[str]]:
+def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, SettingValue], list[str]]:
     """Return the valid values of `names`, keyed as they are spelled in the file, and the warnings."""
     try:
         if not path.is_file():  # reading a FIFO could block forever
@@ -176,10 +176,10 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, V
     except OSError as error:
         return {}, [f"{path}: {error.strerror}"]
     document, complaints = _parse_without_bad_lines(lines, path)
-    values: dict[str, Value] = {}
+    values: dict[str, SettingValue] = {}
     for key, value in document.items():
         name = _resolve_alias(key)
-        if name not in SETTINGS and len(complaints) >= COMPLAINTS_MAX:
+        if name not in SETTINGS and len(complaints) >= WARNINGS_MAX:
             continue
         place = f"{path}:{_line_of(key, lines)}"
         if name not in SETTINGS:
@@ -189,7 +189,7 @@ def _settings_from_file(path: Path, names: Collection[str]) -> tuple[dict[str, V
         elif name not in names:
             continue
         elif text := _accepted_value(SETTINGS[name], value):
-            values[key] = Value(text, place, chosen=False)
+            values[key] = SettingValue(text, place, chosen=False)
         else:
             complaints.append(f"{place}: {key} is {json.dumps(value, default=str)}: expected {SETTINGS[name].expected}")
     return values, complaints
@@ -203,7 +203,7 @@ def _parse_without_bad_lines(lines: list[str], path: Path) -> tuple[dict[str, ob
         try:
             return parse_toml("\n".join(lines)), complaints
         except DocumentError as error:
-            if len(complaints) >= COMPLAINTS_MAX:
+            if len(complaints) >= WARNINGS_MAX:
                 return {}, complaints
             if not isinstance(error, TomlSyntaxError):
                 return {}, [*complaints, f"{path}:{error.line}: {error.reason}; ignoring the file"]
@@ -230,7 +230,7 @@ def _saved_choices(home: Path | None) -> dict[str, object]:
         return {}
 
 
-def choose(config: Config, home: Path | None, name: str, value: str) -> str:
+def save_choice(config: Config, home: Path | None, name: str, value: str) -> str:
     """Save a choice for later sessions, unless another source overrides it. Return the message for the user."""
     now = config.values.get(name)
     if now is not None and not now.chosen:
@@ -245,11 +245,11 @@ def choose(config: Config, home: Path | None, name: str, value: str) -> str:
     return f"{name} {value} (saved)"
 
 
-def keep_lines(home: Path | None, before: Sequence[str], lines: Sequence[str]) -> None:
+def save_history(home: Path | None, before: Sequence[str], lines: Sequence[str]) -> None:
     """Save the command history if it differs from `before`. Write errors are ignored."""
     if home is not None and tuple(lines) != tuple(before):
         with suppress(OSError):
-            _save_choice(home, LINES, list(lines))
+            _save_choice(home, HISTORY_KEY, list(lines))
 
 
 def _save_choice(home: Path, name: str, value: str | list[str]) -> None:

@@ -26,7 +26,7 @@ class Dashboard(Protocol):
     def say(self, text: str, *, bad: bool = False) -> None: ...
 
 
-class Copying:
+class CopyHandler:
     """Copies the selected row, the focused pane, the screen, or the text selected with the mouse."""
 
     def __init__(self, dashboard: Dashboard, clipboard: Clipboard) -> None:
@@ -58,17 +58,17 @@ class Copying:
         if text:
             self._dashboard.say(f"{describe_length(text)} selected: press ctrl+c to copy")
 
-    def drop(self) -> None:
+    def clear_selection(self) -> None:
         """Clear the mouse selection, for example because another key was pressed."""
         if self._selected:
             self._selected = ""
             for pane in self._dashboard.row_panes():
                 pane.deselect()
 
-    def take_selected(self) -> bool:
+    def copy_selection(self) -> bool:
         """Copy and clear the mouse selection. Return whether there was one."""
         text = self._selected
-        self.drop()
+        self.clear_selection()
         if text:
             self._clipboard.copy(text)
         return bool(text)

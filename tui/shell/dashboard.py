@@ -6,7 +6,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
 
-class Room(Protocol):
+class PaneSize(Protocol):
     """The width and height of a pane's content area."""
 
     @property
@@ -53,5 +53,5 @@ class Dashboard(Protocol):
     def pane(self) -> str:
         """Return the name of the focused pane."""
 
-    def row_panes(self, name: str) -> Sequence[Room]:
+    def row_panes(self, name: str) -> Sequence[PaneSize]:
         """Return the pane called `name` if it is visible, otherwise an empty sequence."""

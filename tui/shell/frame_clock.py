@@ -18,7 +18,7 @@ FPS_COUNTING = 6.0
 FPS_UNFOCUSED = 5.0
 FPS_REDUCED = 4.0  # with motion = "reduced"
 # After a key press. Key presses are rare, and users notice their latency.
-FPS_HAND = 60.0
+FPS_INPUT = 60.0
 # Key presses at most this far apart are auto-repeat, which is painted at the normal rate.
 HELD_GAP_S = 0.06
 # Process and fault events within this time of a key press count as its result.
@@ -65,18 +65,18 @@ class FrameClock:
         if by_hand:
             before_s = self._last_key_s
             self._last_key_s = self._timers.time()
-            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= HELD_GAP_S else FPS_HAND))
+            self._schedule_frame(1.0 / (FPS if self._last_key_s - before_s <= HELD_GAP_S else FPS_INPUT))
         elif self._due is None or (self._due_counting and not counting):
             self._schedule_frame(max(self._period_s, 1.0 / FPS_COUNTING) if counting else self._period_s)
             self._due_counting = counting
 
-    def answer(self, *, news: bool = False) -> None:
+    def request_for_response(self, *, news: bool = False) -> None:
         """Schedule a frame for an event that a key may have caused.
 
         It has the rate of a key press if a key was pressed recently or if `news` marks the event as urgent.
         """
         if news or self._timers.time() - self._last_key_s <= KEY_ANSWER_WINDOW_S:
-            self._schedule_frame(1.0 / FPS_HAND)
+            self._schedule_frame(1.0 / FPS_INPUT)
         else:
             self.request()
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from tui.shell import reducer as r
 from tui.shell.controller import Context
-from tui.shell.keys import refusal
+from tui.shell.keys import rejection_message
 from tui.shell.prompts import FilterLine
 from tui.state import Prompt
 
@@ -50,7 +50,7 @@ class Keyboard:
         action = self._modes.by_name[name]
         owner = self._modes.action_owner(action)
         if not action.allowed(self._store.ui):
-            self._context.dashboard.say(refusal(self._store.ui), bad=True)
+            self._context.dashboard.say(rejection_message(self._store.ui), bad=True)
         elif owner is None:
             self._shell_actions[name]()
         else:
@@ -94,8 +94,8 @@ class Keyboard:
             "scroll-down": lambda: self.scroll(-PAGE_LINES),
             "newest": lambda: context.current.to_newest(),
             "back": self._back,
-            "zoom": lambda: self._store.act(r.SwitchTurned("zoom")),
-            "present": lambda: self._store.act(r.SwitchTurned("presenting")),
+            "zoom": lambda: self._store.act(r.FlagToggled("zoom")),
+            "present": lambda: self._store.act(r.FlagToggled("presenting")),
             "palette": lambda: dashboard.open("palette"),
             "shell": lambda: dashboard.open("shell"),
             "themes": lambda: dashboard.open("themes"),

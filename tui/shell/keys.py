@@ -189,6 +189,6 @@ ACTIONS = (
 )
 
 
-def refusal(ui: UiState) -> str:
+def rejection_message(ui: UiState) -> str:
     """Return the message that explains why an action is not allowed."""
     return "read-only: observers cannot send commands" if ui.observer else "keyboard disarmed: press ! to arm it"

@@ -14,11 +14,11 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet
 
-FIGURES_S = 0.25
-CURVES_S = 1.0
+METRICS_PERIOD_S = 0.25
+CHARTS_PERIOD_S = 1.0
 SLACK_S = 0.01  # tolerance for timer jitter, so that an early timer does not skip a period
 # Nodes of a large cluster report twice a second, so a matrix has nothing new in between.
-MATRICES_S = 0.5
+MATRICES_PERIOD_S = 0.5
 MANY_NODES = 20
 
 
@@ -49,7 +49,7 @@ class Motion:
     def period_s(self, pane: str, view: View) -> float:
         """Return the minimum time between updates of a pane, or 0 if it is not throttled."""
         many = pane in self._modes.matrices and isinstance(view, ClusterView) and len(view.nodes) >= MANY_NODES
-        return MATRICES_S if many else 0.0
+        return MATRICES_PERIOD_S if many else 0.0
 
     def differ(self, last: View, view: View) -> bool:
         """Return whether the views differ in a way that must be shown immediately, such as a new log line."""
@@ -61,7 +61,7 @@ class ReducedMotion(Motion):
     """Updates metrics at most four times a second and charts once a second, even while keys are pressed."""
 
     def period_s(self, pane: str, view: View) -> float:
-        return CURVES_S if pane in self._modes.curves else FIGURES_S
+        return CHARTS_PERIOD_S if pane in self._modes.curves else METRICS_PERIOD_S
 
     def differ(self, last: View, view: View) -> bool:
         return _parts_shown_at_once(last) != _parts_shown_at_once(view)

@@ -28,7 +28,7 @@ from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
 # The non-printable keys that an overlay may forward to the screen below.
-KEYS_WITHOUT_A_SIGN = ("tab", "shift+tab", "left", "right")
+FORWARDED_CONTROL_KEYS = ("tab", "shift+tab", "left", "right")
 ROWS_MAX = 400  # the longest scrollable text
 
 
@@ -136,7 +136,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
             }[event.key]
             self._top = max(0, self._top + by)
             self.post_message(self.Turned())
-        elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in KEYS_WITHOUT_A_SIGN):
+        elif self.LETS_KEYS_THROUGH and (event.is_printable or event.key in FORWARDED_CONTROL_KEYS):
             event.stop()
             self.dismiss()  # the key may open a prompt on the screen below
             self.app.post_message(ModeScreen.Pressed(event.key, event.character or ""))
@@ -155,7 +155,7 @@ class Overlay(CompleteFrames, ModalScreen[str]):
         self.post_message(self.Turned())
 
 
-def taken_by_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
+def redirect_to_overlay(top: Screen[Any], pressed: ModeScreen.Pressed) -> bool:
     """Redirect a key to `top` if it is an overlay, and return whether it was.
 
     When the user types `?disk` quickly, the `d` can reach the screen below before the help has opened.

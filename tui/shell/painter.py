@@ -18,10 +18,10 @@ from cluster.telemetry.view import ClusterView
 from tui.shell.mode import View
 from tui.shell.mode_set import ModeSet, Selector
 from tui.shell.motion import Motion
-from tui.shell.privacy import public
+from tui.shell.privacy import redact_view
 from tui.state import Row, UiState
 
-COMPLAINTS_MAX = 20
+TRACEBACKS_MAX = 20
 
 
 class Pane(msgspec.Struct, frozen=True):
@@ -32,7 +32,7 @@ class Pane(msgspec.Struct, frozen=True):
 
 
 class Painter:
-    """Calls and memoizes selectors, and collects the tracebacks of failed ones in `complaints`."""
+    """Calls and memoizes selectors, and collects the tracebacks of failed ones in `tracebacks`."""
 
     def __init__(
         self, modes: ModeSet, selectors: dict[str, Selector] | None = None, motion: Motion | None = None
@@ -41,7 +41,7 @@ class Painter:
         self._selectors = dict(selectors or {})
         self._motion = motion
         self._last: dict[str, tuple[tuple[Any, ...], list[Row]]] = {}
-        self.complaints: dict[str, str] = {}
+        self.tracebacks: dict[str, str] = {}
 
     def rows(self, name: str, view: View, ui: UiState, width: int, height: int) -> list[Row]:
         """Return at most `height` rows for the pane called `name`."""
@@ -63,9 +63,9 @@ class Painter:
             if name not in self._selectors:
                 self._selectors[name] = self.modes.load_selector(name)
             if ui.presenting and isinstance(view, ClusterView):
-                view = public(view)
+                view = redact_view(view)
             return list(self._selectors[name](view, ui, width, height))
         except Exception as error:  # noqa: BLE001 - a bug in one pane must not stop the dashboard or the cluster
-            if name not in self.complaints and len(self.complaints) < COMPLAINTS_MAX:
-                self.complaints[name] = "".join(traceback.format_exception(error))
+            if name not in self.tracebacks and len(self.tracebacks) < TRACEBACKS_MAX:
+                self.tracebacks[name] = "".join(traceback.format_exception(error))
             return [((f" {name} cannot be drawn: {type(error).__name__}: {error}"[:width], "bad"),)]

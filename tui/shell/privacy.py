@@ -11,7 +11,7 @@ from cluster.telemetry.view import ClusterView, LogLine
 _FOLDERS = re.compile(r"(?<![^\s('\"=])~?/(?:[^\s/:]+/)*")
 
 
-def public(view: ClusterView) -> ClusterView:
+def redact_view(view: ClusterView) -> ClusterView:
     """Return `view` without PIDs and user names."""
     return replace(
         view,
@@ -26,6 +26,6 @@ def _public_line(line: LogLine) -> LogLine:
     return replace(line, text=line.public_text or line.text, pid=0) if line.public_text or line.pid else line
 
 
-def public_text(text: str) -> str:
+def redact_paths(text: str) -> str:
     """Strip the directories from paths: `saved to /home/user/copied.txt` becomes `saved to copied.txt`."""
     return _FOLDERS.sub("", text)

@@ -21,7 +21,7 @@ PromptHandler = Callable[[Prompt, str, str], None]
 FILTER_HINT = "Filter events and nodes by text. enter applies, esc clears."
 
 # Commands that the shell runs itself, in every mode.
-OWN_WORDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")
+SHELL_COMMANDS = ("copy row", "copy pane", "copy screen", "theme", "help", "quit")
 
 
 class CommandLine:
@@ -59,7 +59,7 @@ class CommandLine:
             self._store.act(r.PromptClosed())
             self._execute_line(prompt.value.strip())
             return
-        own = [word for word in OWN_WORDS if prompt.value and word.startswith(prompt.value)]
+        own = [word for word in SHELL_COMMANDS if prompt.value and word.startswith(prompt.value)]
         offers = (*self._offers(prompt.value), *own) if key == "tab" else ()
         self._store.act(r.PromptKeyTyped(key, character, offers, self._store.ui.past))
         if (typed := self._store.ui.prompt) is not None:
@@ -79,11 +79,11 @@ class CommandLine:
         elif line in ("copy", "copy row", "copy pane", "copy screen"):
             self._dashboard.copy(line.removeprefix("copy").strip() or "row")
         elif line:
-            self._store.act(r.CommandGiven(line))
+            self._store.act(r.CommandEntered(line))
             self._give(line)
 
 
-class PauseQuestion:
+class PausePrompt:
     """Prompts for the duration of a pause, and passes the resulting command to `ask`."""
 
     def __init__(self, store: Store, verb: str, ask: Callable[[str], None]) -> None:

@@ -24,7 +24,7 @@ class Dashboard(Protocol):
     def push_screen(self, screen: Screen[str], callback: Callable[[str | None], None]) -> object: ...
 
 
-class Leaving:
+class QuitHandler:
     """Handles a request to quit. With `at_once`, it never asks for confirmation."""
 
     def __init__(self, dashboard: Dashboard, *, at_once: bool = False) -> None:
@@ -47,7 +47,7 @@ class Leaving:
         else:
             self._dashboard.exit()
 
-    def look(self) -> None:
+    def poll(self) -> None:
         """Quit if the chosen `QuitOption` is done. Call this after every change."""
         if self._may_exit is not None and self._may_exit():
             self._dashboard.exit()
@@ -60,4 +60,4 @@ class Leaving:
             if option.name == answer:
                 self._may_exit = option.is_done
                 option.begin()
-        self.look()
+        self.poll()

@@ -33,7 +33,7 @@ class PaneChosen(msgspec.Struct, frozen=True):
     to: int = 0
 
 
-class SwitchTurned(msgspec.Struct, frozen=True):
+class FlagToggled(msgspec.Struct, frozen=True):
     """Toggles "zoom", "presenting" or "armed"."""
 
     what: str
@@ -67,7 +67,7 @@ class PromptKeyTyped(msgspec.Struct, frozen=True):
     past: tuple[str, ...] = ()
 
 
-class CommandGiven(msgspec.Struct, frozen=True):
+class CommandEntered(msgspec.Struct, frozen=True):
     """Adds a line to the command history."""
 
     line: str
@@ -108,12 +108,12 @@ Change = (
     ModeChange
     | ScreenChosen
     | PaneChosen
-    | SwitchTurned
+    | FlagToggled
     | KeyPressed
     | Scrolled
     | PromptOpened
     | PromptKeyTyped
-    | CommandGiven
+    | CommandEntered
     | FilterChanged
     | PromptClosed
     | EscapePressed
@@ -138,7 +138,7 @@ def _pane_chosen(ui: UiState, action: PaneChosen) -> UiState:
     return replace(ui, pane=pane, scroll=0, follow=True) if pane != ui.pane else ui
 
 
-def _toggle(ui: UiState, action: SwitchTurned) -> UiState:
+def _toggle(ui: UiState, action: FlagToggled) -> UiState:
     match action.what:
         case "zoom":
             return replace(ui, zoom=not ui.zoom)
@@ -164,7 +164,7 @@ def _edit_prompt(ui: UiState, action: PromptKeyTyped) -> UiState:
     return replace(ui, prompt=prompt)
 
 
-def _remember_command(ui: UiState, action: CommandGiven) -> UiState:
+def _remember_command(ui: UiState, action: CommandEntered) -> UiState:
     """Append the line to the history, removing an earlier duplicate."""
     older = tuple(line for line in ui.past if line != action.line)
     return replace(ui, past=(*older, action.line)[-HISTORY_MAX:])
@@ -183,14 +183,14 @@ def _close_topmost(ui: UiState, action: EscapePressed) -> UiState:
 _RULES: dict[type, Callable[[UiState, Any], UiState]] = {
     ScreenChosen: _screen_chosen,
     PaneChosen: _pane_chosen,
-    SwitchTurned: _toggle,
+    FlagToggled: _toggle,
     KeyPressed: lambda ui, action: (
         replace(ui, pressed=(*ui.pressed, action.key)[-PRESSED_MAX:]) if ui.presenting else ui
     ),
     Scrolled: _scrolled,
     PromptOpened: lambda ui, action: replace(ui, prompt=action.prompt),
     PromptKeyTyped: _edit_prompt,
-    CommandGiven: _remember_command,
+    CommandEntered: _remember_command,
     FilterChanged: lambda ui, action: replace(ui, filter=action.text),
     PromptClosed: lambda ui, action: replace(ui, prompt=None),
     EscapePressed: _close_topmost,

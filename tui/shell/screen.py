@@ -26,18 +26,18 @@ from tui.shell.painter import Painter, Pane
 from tui.state import ModeView, Row, UiState
 from tui.terminal.complete_frames import CompleteFrames
 from tui.widgets.drawing.spans import width_of
-from tui.widgets.replay_bar import chapter_rows, line_rows
+from tui.widgets.replay_bar import chapter_rows, timeline_rows
 from tui.widgets.rows import RowPane
 from tui.widgets.themes import ThemeStyles
 
-LEAST = (60, 18)  # below this size, only the "terminal too small" notice is shown
-ROOMY = (100, 30)  # below this size, one pane is shown at a time
-WIDE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
+MIN_SIZE = (60, 18)  # below this size, only the "terminal too small" notice is shown
+MULTI_PANE_SIZE = (100, 30)  # below this size, one pane is shown at a time
+WIDE_SIZE = (160, 45)  # from this size, the `WIDE_ONLY` panes are shown too
 
 HEAD_EDGES = 6  # the cells of a frame's top border that the heading cannot use
 
 # The keys that Textual handles itself: unconditional quit, and the command palette.
-NOT_OURS = frozenset({"ctrl+q", "ctrl+p"})
+TEXTUAL_KEYS = frozenset({"ctrl+q", "ctrl+p"})
 
 
 class ModeScreen(CompleteFrames):
@@ -101,26 +101,26 @@ class ModeScreen(CompleteFrames):
 
     def shown_panes(self) -> tuple[Pane, ...]:
         """Return the panes that exist at the current size, in tab order."""
-        wide = self.size.width >= WIDE[0] and self.size.height >= WIDE[1]
+        wide = self.size.width >= WIDE_SIZE[0] and self.size.height >= WIDE_SIZE[1]
         return self.PANES if wide else tuple(pane for pane in self.PANES if pane.name not in self.WIDE_ONLY)
 
     # ---- layout -----------------------------------------------------------------------------------------------------
 
-    def settle(self, ui: UiState, nodes: int) -> None:
+    def update_layout(self, ui: UiState, nodes: int) -> None:
         """Set the CSS classes for the current size and focus. Do nothing if the layout is unchanged."""
         width, height = self.size
         panes = self.shown_panes()
         chosen = panes[(ui.pane - 1) % len(panes)].name
-        single = ui.zoom or ui.presenting or width < ROOMY[0] or height < ROOMY[1]
+        single = ui.zoom or ui.presenting or width < MULTI_PANE_SIZE[0] or height < MULTI_PANE_SIZE[1]
         key = (width, height, single, ui.zoom, ui.presenting, chosen if single else "", nodes, ui.mode)
         if key == self._layout_key:
             return
         self._layout_key = key
         self.single = single
         # `lay_out_now` below updates the styles once for all of these classes.
-        self.set_class(width < LEAST[0] or height < LEAST[1], "-tiny", update=False)
+        self.set_class(width < MIN_SIZE[0] or height < MIN_SIZE[1], "-tiny", update=False)
         self.set_class(single, "-single", update=False)
-        self.set_class(width >= WIDE[0] and height >= WIDE[1], "-wide", update=False)
+        self.set_class(width >= WIDE_SIZE[0] and height >= WIDE_SIZE[1], "-wide", update=False)
         self.set_class(ui.mode == "REPLAY" and self.VIEW is None, "-replay", update=False)
         self.app.set_class(ui.presenting, "-presents")  # on the app, so that toasts over dialogs clear the narration
         self._bar("narrator").frame(ui.presenting)
@@ -148,7 +148,7 @@ class ModeScreen(CompleteFrames):
         """Update every visible pane, and return the number of changed lines. `position` is the replay position."""
         if not self.is_mounted or not self.size.width:
             return 0
-        self.settle(ui, self.crowd(view))
+        self.update_layout(ui, self.item_count(view))
         if self.has_class("-tiny"):
             return self._bar("card").show(_too_small_rows(*self.size))
         changed = self._frame_rows(view, ui, position)
@@ -161,16 +161,16 @@ class ModeScreen(CompleteFrames):
             head: Row = ((pane.title, "title" if lit else "heading"),)
             if self.single and len(panes) > 1:
                 head += ((f" {place + 1}/{len(panes)}", "dim"),)
-            head += self.beside(pane.name, view, widget.cells - HEAD_EDGES - width_of(head))
+            head += self.title_suffix(pane.name, view, widget.cells - HEAD_EDGES - width_of(head))
             rows = self._painter.rows(pane.name, view, ui, widget.cells, widget.lines_free)
             changed += widget.show(rows, head, self._frame_footer(ui, len(panes)), lit)
         return changed
 
-    def crowd(self, view: View) -> int:
+    def item_count(self, view: View) -> int:
         """Return the number of items that the panes are sized for. The default is the number of nodes."""
         return len(view.nodes) if isinstance(view, ClusterView) else 0
 
-    def beside(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
         """Return the text that follows a pane's title in its border, in at most `room` cells."""
         return ()
 
@@ -204,7 +204,7 @@ class ModeScreen(CompleteFrames):
         changed += keys.show(key_rows(self._painter.modes, ui, keys.cells))
         if position is not None:
             timeline = self._bar("timeline")
-            changed += timeline.show(line_rows(position, ui, timeline.cells))
+            changed += timeline.show(timeline_rows(position, ui, timeline.cells))
         return changed
 
     def _status(self, view: View, ui: UiState, position: Position | None, width: int) -> list[Row]:
@@ -222,7 +222,7 @@ class ModeScreen(CompleteFrames):
         self.post_message(RowPane.Resized())
 
     def on_key(self, event: events.Key) -> None:
-        if event.key not in NOT_OURS:
+        if event.key not in TEXTUAL_KEYS:
             event.stop()
             event.prevent_default()
             self.post_message(
@@ -238,7 +238,7 @@ def _too_small_rows(width: int, height: int) -> list[Row]:
     lines = (
         "faultline",
         f"terminal too small: {width}x{height}",
-        f"minimum size: {LEAST[0]}x{LEAST[1]}",
+        f"minimum size: {MIN_SIZE[0]}x{MIN_SIZE[1]}",
         "still running; q to quit",
     )
     above = max(0, (height - len(lines)) // 2)

@@ -32,7 +32,7 @@ Reconciler = Callable[[UiState, UiState], UiState]
 _V = TypeVar("_V", bound=ModeView)
 
 
-class CommandAnswer(msgspec.Struct, frozen=True):
+class CommandResponse(msgspec.Struct, frozen=True):
     """The response to a command that this client sent.
 
     Attributes:
@@ -91,7 +91,7 @@ class Store:
             self.ui = ui
             self._notify_listeners()
 
-    def feed(self, batch: tuple[Event, ...]) -> list[CommandAnswer]:
+    def feed(self, batch: tuple[Event, ...]) -> list[CommandResponse]:
         """Fold a batch of events into the view. Return the responses in it to this client's commands."""
         self.view = fold_all(self.view, batch)
         for listener in self._event_listeners:
@@ -127,7 +127,7 @@ class Store:
             self.ui = ui
             self._notify_listeners()
 
-    def asked(self, request: int, text: str) -> None:
+    def track_command(self, request: int, text: str) -> None:
         """Record a sent command, so that its response can be matched by `request`."""
         self.note(newcomer=False)
         self._unanswered_commands[request] = text
@@ -137,13 +137,13 @@ class Store:
     def _is_own_command(self, event: CommandDone) -> bool:
         return event.request in self._unanswered_commands and (not self.seat or event.seat == self.seat)
 
-    def _answer_to_command(self, event: CommandDone) -> CommandAnswer:
+    def _answer_to_command(self, event: CommandDone) -> CommandResponse:
         text = self._unanswered_commands.pop(event.request)
         verb = verb_at(text)
         undoable = verb is not None and verb.lasts and event.ok
         asked = verb is not None and (verb.group == "data" or verb.verb in ("restart", "keep", "every", "expect"))
         asked = asked or event.outcome is CommandOutcome.NEEDLESS
-        return CommandAnswer(text, event.ok, event.answer, undoable, asked)
+        return CommandResponse(text, event.ok, event.answer, undoable, asked)
 
     def _reconcile(self, ui: UiState) -> UiState:
         for reconciler in self._reconcilers:

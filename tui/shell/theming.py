@@ -13,9 +13,9 @@ from textual.css.stylesheet import Stylesheet
 from textual.screen import Screen
 from textual.theme import Theme
 
-from tui.shell.config import AUTO, Config, choose
+from tui.shell.config import AUTO, Config, save_choice
 from tui.shell.theme_picker import ThemesScreen
-from tui.terminal.stylesheet import StylesReadOnce
+from tui.terminal.stylesheet import CachedStylesheet
 from tui.widgets.themes import FAULTLINE, PAPER, THEMES, theme_named
 
 
@@ -33,7 +33,7 @@ class Dashboard(Protocol):
     def push_screen(self, screen: Screen[str], callback: Callable[[str | None], None]) -> object: ...
 
 
-class Theming:
+class ThemeManager:
     """Registers and applies themes.
 
     `wanted` is a theme name, "auto", or "" for the default theme. An unknown name raises `UsageError`.
@@ -48,15 +48,15 @@ class Theming:
             dashboard.register_theme(own)
         self._wanted = theme_named(wanted or FAULTLINE.name, {*dashboard.available_themes, AUTO})
         self._apply_theme(self._wanted)
-        dashboard.stylesheet = StylesReadOnce(dashboard.get_css_variables())
+        dashboard.stylesheet = CachedStylesheet(dashboard.get_css_variables())
 
-    def fit(self, light: bool) -> None:
+    def set_background(self, light: bool) -> None:
         """Record whether the terminal's background is light, and update the "auto" theme."""
         self._theme_for_background = PAPER.name if light else FAULTLINE.name
         if self._wanted == AUTO:
             self._apply_theme(AUTO)
 
-    def ask(self) -> None:
+    def open_picker(self) -> None:
         """Open the theme picker."""
         self._dashboard.push_screen(
             ThemesScreen([AUTO, *sorted(self._dashboard.available_themes)], self._wanted, self._apply_theme),
@@ -69,4 +69,4 @@ class Theming:
     def _keep_theme(self, name: str | None) -> None:
         if name:
             self._wanted = name
-            self._dashboard.say(choose(self._config, self._kept, "theme", name))
+            self._dashboard.say(save_choice(self._config, self._kept, "theme", name))

@@ -22,20 +22,20 @@ from cluster.telemetry.events import (
 )
 
 # The supervisor's events that result directly from a key press.
-ANSWERS_TO_KEYS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
+KEY_RESULT_EVENTS = (CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged, ProcessChanged)
 # Events that a healthy cluster emits constantly. Role changes, convictions and violations have their own events.
 COUNTERS = (NodeState, AppliedMark, LeaderCommit, OpsCounted, AckedCounted, Heartbeat)
 
 
-def awaited(event: Event) -> bool:
+def is_key_result(event: Event) -> bool:
     """Return whether `event` may be the result of a key press. A rumour counts only at its origin node."""
     return (
-        isinstance(event, ANSWERS_TO_KEYS)
-        or takes_lead(event)
+        isinstance(event, KEY_RESULT_EVENTS)
+        or is_new_leader(event)
         or (isinstance(event, RumourLearned) and event.node == event.origin)
     )
 
 
-def takes_lead(event: Event) -> bool:
+def is_new_leader(event: Event) -> bool:
     """Return whether `event` announces a new leader, which is urgent even without a recent key press."""
     return isinstance(event, RoleTaken) and event.role == Role.LEADER

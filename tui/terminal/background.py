@@ -14,14 +14,14 @@ from textual.message import Message
 
 from tui.widgets.themes import contrast
 
-QUESTION = "\x1b]11;?\x1b\\"  # xterm's OSC 11
+BACKGROUND_QUERY = "\x1b]11;?\x1b\\"  # xterm's OSC 11
 _ANSWER = re.compile(
     r"\x1b\]11;(?:rgba?:([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4})/([0-9a-fA-F]{1,4}))?[^\x07\x1b]{0,30}(?:\x07|\x1b\\)"
 )
 _ANSWER_BEGINNING = re.compile(r"\x1b\](?:1(?:1(?:;[^\x07\x1b]{0,50}\x1b?)?)?)?\Z")
 
 
-class GroundParser(XTermParser):
+class BackgroundReplyParser(XTermParser):
     """Textual's input parser, with OSC 11 replies filtered out. Each calls `on_reply(light)` in the input thread."""
 
     def __init__(self, on_reply: Callable[[bool], object], debug: bool = False) -> None:

@@ -20,7 +20,7 @@ from textual.app import App
 from textual.drivers import linux_driver
 from textual.drivers.linux_driver import LinuxDriver
 
-from tui.terminal.background import QUESTION, GroundParser
+from tui.terminal.background import BACKGROUND_QUERY, BackgroundReplyParser
 
 
 class TerminalOutput:
@@ -85,7 +85,7 @@ class TerminalOutputDriver(LinuxDriver):
         self._has_terminal = True
         super().start_application_mode()  # type: ignore[no-untyped-call]
         if _supports_osc():
-            self.write(QUESTION)
+            self.write(BACKGROUND_QUERY)
             self.flush()
         if self._title is not None:
             self._title.take()
@@ -116,5 +116,5 @@ class TerminalOutputDriver(LinuxDriver):
 
     def run_input_thread(self) -> None:
         """Patch the parser class that Textual instantiates here, since it has no hook for a custom parser."""
-        linux_driver.XTermParser = partial(GroundParser, self._ground)  # type: ignore[assignment, attr-defined]
+        linux_driver.XTermParser = partial(BackgroundReplyParser, self._ground)  # type: ignore[assignment, attr-defined]
         super().run_input_thread()

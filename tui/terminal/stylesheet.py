@@ -9,7 +9,7 @@ from __future__ import annotations
 from textual.css.stylesheet import Stylesheet
 
 
-class StylesReadOnce(Stylesheet):
+class CachedStylesheet(Stylesheet):
     """Skips reparsing if the CSS variables are unchanged."""
 
     def __init__(self, variables: dict[str, str]) -> None:

@@ -53,26 +53,26 @@ class Suspender:
         self._resync = resync
         self._was_playing = self._away = False
 
-    def go(self) -> None:
+    def suspend(self) -> None:
         """Pause the session and stop the process group."""
         if self._away:
             return
-        if self._dashboard.is_headless or not shell_waits():
+        if self._dashboard.is_headless or not has_job_control():
             self._dashboard.say("cannot suspend: the dashboard was not started from a shell with job control", bad=True)
             return
         self._away = True
         if isinstance(self._session, LiveSession):
-            self._session.rest()
+            self._session.pause_events()
         self._was_playing = self._playback is not None and self._playback.playing
         if self._playback is not None:
             self._playback.pause()
         self._dashboard.set_timer(SEND_BEFORE_SUSPEND_S, _suspend_process_group)
 
-    def back(self) -> None:
+    def resume(self) -> None:
         """Resume the session and repaint the whole screen."""
         self._away = False
         if isinstance(self._session, LiveSession):
-            self._session.come_back(self._resync)
+            self._session.resume_events(self._resync)
         if self._playback is not None and self._was_playing:
             self._playback.resume()
         self._dashboard.refresh(layout=True)
@@ -86,7 +86,7 @@ def _suspend_process_group() -> None:
     os.killpg(os.getpgrp(), signal.SIGTSTP)
 
 
-def shell_waits() -> bool:
+def has_job_control() -> bool:
     """Return whether a shell can resume this process group, that is, whether it is not orphaned in POSIX terms."""
     import psutil  # not needed for the first frame
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 # xterm's sequences that push the title onto a stack and pop it.
-KEEP = "\x1b[22;2t"
-GIVE_BACK = "\x1b[23;2t"
+PUSH_TITLE = "\x1b[22;2t"
+POP_TITLE = "\x1b[23;2t"
 
 
 class TerminalTitle:
@@ -22,13 +22,13 @@ class TerminalTitle:
         """Save the terminal's title and set the dashboard's."""
         self._ours = True
         self._written = ""
-        self._write(KEEP)
+        self._write(PUSH_TITLE)
         self.refresh()
 
     def give_back(self) -> None:
         """Restore the saved title."""
         if self._ours:
-            self._write(GIVE_BACK)
+            self._write(POP_TITLE)
         self._ours = False
 
     def refresh(self) -> None:

@@ -27,9 +27,9 @@ import psutil
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras, native
 
-Tell = Callable[[str], None]
+Progress = Callable[[str], None]
 
-PROOF_SEEDS = 8
+VERIFICATION_SEEDS = 8
 _COMPILE_S_MAX = 1_200
 _VERIFY_S_MAX = 300
 # On SIGTERM, or when the parent exits, kill the whole process group, which includes the C compilers.
@@ -68,7 +68,7 @@ print(json.dumps({"state": native.STATE, "cpu_s": cpu_s, "played": [repr(outcome
 """
 
 
-class Compiled(msgspec.Struct, frozen=True):
+class BuildResult(msgspec.Struct, frozen=True):
     """The result of a build. `speedup` is the sources' CPU time divided by that of the compiled modules."""
 
     modules: int
@@ -77,10 +77,10 @@ class Compiled(msgspec.Struct, frozen=True):
     path: str
 
 
-def compile_modules(tell: Tell) -> Compiled:
+def compile_modules(tell: Progress) -> BuildResult:
     """Compile, verify and install the modules. Raise `EnvironmentFailed` on failure."""
     _expect_compiler()
-    target = native.place()
+    target = native.build_directory()
     with _build_folder(target) as build_dir:
         tell("preparing the compiler ...")
         tools = _compiler_python(target.with_name("tools"))
@@ -88,11 +88,11 @@ def compile_modules(tell: Tell) -> Compiled:
         _compile(tools, build_dir)
         output = build_dir / "output"
         _collect_compiled_files(build_dir / "copy", output)
-        tell(f"running {PROOF_SEEDS} seeds with and without the compiled modules ...")
+        tell(f"running {VERIFICATION_SEEDS} seeds with and without the compiled modules ...")
         speedup = _compare_with_sources(output)
         remove(target)
         output.rename(target)
-    return Compiled(len(native.MODULES), PROOF_SEEDS, speedup, str(target))
+    return BuildResult(len(native.MODULES), VERIFICATION_SEEDS, speedup, str(target))
 
 
 def remove(target: Path) -> bool:
@@ -116,9 +116,9 @@ def _expect_compiler() -> None:
         raise EnvironmentFailed(
             f"{header} is missing: install Python's headers (Debian, Ubuntu: apt-get install python3-dev)"
         )
-    if not _in_checkout() and (lacking := extras.missing("native")):
+    if not _in_checkout() and (lacking := extras.missing_packages("native")):
         raise EnvironmentFailed(
-            f"compiling needs {' and '.join(lacking)} from the 'native' extra: {extras.remedy('native')}"
+            f"compiling needs {' and '.join(lacking)} from the 'native' extra: {extras.install_command('native')}"
         )
 
 
@@ -156,7 +156,7 @@ def _compiler_python(venv: Path) -> Path:
 
 
 def _in_checkout() -> bool:
-    return extras.way() == extras.CHECKOUT
+    return extras.install_method() == extras.CHECKOUT
 
 
 def _are_tools_current(venv: Path) -> bool:
@@ -170,12 +170,12 @@ def _are_tools_current(venv: Path) -> bool:
 def _compile(tools: Path, build_dir: Path) -> None:
     copy = build_dir / "copy"
     shutil.copytree(native.ROOT / "cluster", copy / "cluster", ignore=shutil.ignore_patterns("__pycache__", "*.so"))
-    files = [str(native.source_of(module)) for module in native.MODULES]
+    files = [str(native.source_path(module)) for module in native.MODULES]
     command = [str(tools), "-I", "-c", _EXIT_WITH_PARENT + _COMPILE, json.dumps([files, sys.executable])]
     # With TMPDIR in the build folder, the temporary files of a killed compiler are removed with it.
     done = _run(command, copy, _COMPILE_S_MAX, {**os.environ, "TMPDIR": str(build_dir)})
     if done.returncode != 0:
-        log = native.place().with_name("compile.log")
+        log = native.build_directory().with_name("compile.log")
         log.write_text(done.stdout + done.stderr, encoding="utf-8")
         raise EnvironmentFailed(f"compilation failed: {_last_line(done.stderr or done.stdout)} (details: {log})")
 
@@ -190,7 +190,7 @@ def _collect_compiled_files(copy: Path, output: Path) -> None:
         module = ".".join((*path.relative_to(copy).parts[:-1], path.name.partition(".")[0]))
         files[module] = f"{module}.so"
         shutil.copyfile(path, output / files[module])
-    (output / native.MANIFEST).write_text(native.manifest_of(files, copy), encoding="utf-8")
+    (output / native.MANIFEST).write_text(native.build_manifest(files, copy), encoding="utf-8")
 
 
 def _compare_with_sources(output: Path) -> float:
@@ -209,10 +209,10 @@ def _compare_with_sources(output: Path) -> float:
 
 
 def _run_verification(switch: str) -> dict[str, Any]:
-    environ = {**os.environ, native.SWITCH: switch, "PYTHONPATH": str(native.ROOT)}
-    done = _run([sys.executable, "-P", "-c", _VERIFY, str(PROOF_SEEDS)], native.ROOT, _VERIFY_S_MAX, environ)
+    environ = {**os.environ, native.ENV_VAR: switch, "PYTHONPATH": str(native.ROOT)}
+    done = _run([sys.executable, "-P", "-c", _VERIFY, str(VERIFICATION_SEEDS)], native.ROOT, _VERIFY_S_MAX, environ)
     if done.returncode != 0:
-        raise EnvironmentFailed(f"the simulator failed with {native.SWITCH}={switch}: {_last_line(done.stderr)}")
+        raise EnvironmentFailed(f"the simulator failed with {native.ENV_VAR}={switch}: {_last_line(done.stderr)}")
     found: dict[str, Any] = json.loads(done.stdout)
     return found
 

@@ -13,7 +13,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from cluster.core.types import Micros
-from cluster.telemetry.chapters import Hits, Outline, Position
+from cluster.telemetry.chapters import Outline, Position, SearchMatches
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, count, width_of
 from tui.widgets.log_cells import term_style
@@ -23,7 +23,7 @@ _ASIDE_MAX = 2
 _NEXT: Row = (("   n ", "key"), (" ", ""))
 
 
-def line_rows(position: Position, ui: UiState, width: int) -> list[Row]:
+def timeline_rows(position: Position, ui: UiState, width: int) -> list[Row]:
     """Return the timeline: ` ▶ 1× ▒1━━━┼━━●╌╌┼▒2╌╌ 0:12.3 / 1:40.0`.
 
     Digits are terms, `▒` is a period without a leader, `┼` is a chapter or a search match, and `✖` is a violation.
@@ -49,7 +49,9 @@ def _column(at_us: Micros, length_us: Micros, cells: int) -> int:
 
 
 @lru_cache(maxsize=4)  # a long recording has thousands of chapters, and only the knob moves between frames
-def _marks(outline: Outline, hits: Hits | None, length_us: Micros, cells: int, *, ascii: bool) -> dict[int, Span]:
+def _marks(
+    outline: Outline, hits: SearchMatches | None, length_us: Micros, cells: int, *, ascii: bool
+) -> dict[int, Span]:
     """Return the marks by cell: chapters or search matches, leader terms, and periods without a leader."""
     nobody, chapter, harm = "%+x" if ascii else "▒┼✖"
     marked: dict[int, Span] = {
@@ -99,7 +101,7 @@ def chapter_rows(position: Position, ui: UiState, width: int) -> list[Row]:
     return [clip(spans, width)]
 
 
-def _hit_count_text(hits: Hits | None) -> str:
+def _hit_count_text(hits: SearchMatches | None) -> str:
     """Describe how many lines of the whole recording match the filter."""
     if hits is None or not (hits.lines or hits.whole):
         return ""

@@ -26,7 +26,7 @@ from textual.message import Message
 from textual.strip import Strip
 from textual.widget import Widget
 
-from cluster.text.plaintext import seen
+from cluster.text.plaintext import mask_controls
 from tui.state import Row
 from tui.widgets.drawing.glyphs import plain
 from tui.widgets.selection import Cell, Selection
@@ -306,7 +306,7 @@ def _ascii(text: str) -> str:
 
 def legible(text: str) -> str:
     """Make control characters visible, and replace undecodable bytes (from file names) that Textual cannot write."""
-    return text if text.isprintable() else seen(text).encode(errors="replace").decode()
+    return text if text.isprintable() else mask_controls(text).encode(errors="replace").decode()
 
 
 def _legible(row: Row) -> Row:

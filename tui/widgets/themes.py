@@ -4,7 +4,7 @@ Invariants:
 - Rows contain style names, never colours. An unknown name gets the base style, and a test detects it.
 - Hues come from the Okabe-Ito palette, which is colour-blind safe. State is shown by shape and letter as well.
 - Suspicion levels use cividis. Contrast rises with each level, so they are readable without hue and in 256 colours.
-- Text and glyphs have a contrast of at least `CONTRAST_LEAST`, also under the cursor and on badges. A colour with less
+- Text and glyphs have a contrast of at least `MIN_CONTRAST`, also under the cursor and on badges. A colour with less
   is adjusted minimally. Lines are exempt, and disabled keys have a lower minimum.
 """
 
@@ -19,7 +19,7 @@ from textual.color import Color
 from textual.strip import Strip
 from textual.theme import Theme
 
-from cluster.commands.spelling import named
+from cluster.commands.spelling import match_name
 from cluster.core.errors import UsageError
 from tui.state import Row
 
@@ -184,7 +184,7 @@ class ThemeStyles:
                 style += Style.parse(f"{self._suspicion_colours[upper]} on {background}")
             elif part in self._names:
                 style += Style.parse(self._names[part])
-        return style if _suspicion_levels(name) is not None else _with_contrast(style, _LEAST.get(name, CONTRAST_LEAST))
+        return style if _suspicion_levels(name) is not None else _with_contrast(style, _LEAST.get(name, MIN_CONTRAST))
 
     def _style_definitions(self, theme: Theme, colours: Mapping[str, str]) -> dict[str, str]:
         fore, back, primary = (Color.parse(colours[name]) for name in ("foreground", "background", "primary"))
@@ -226,7 +226,7 @@ class ThemeStyles:
 
 def theme_named(text: str, known: Collection[str]) -> str:
     """Return the name in `known` that `text` spells, such as `Deuteranopia`. Raise `UsageError` if there is none."""
-    found = named(text, known)
+    found = match_name(text, known)
     if found is None:
         raise UsageError(f"unknown theme {text!r} (choose from {', '.join(sorted(known))})")
     return found
@@ -242,7 +242,7 @@ def _colours(theme: Theme) -> dict[str, str]:
 
 
 # The WCAG 2.1 minimum for text. Lines and disabled elements have the lower minimums in `_LEAST`.
-CONTRAST_LEAST = 4.5
+MIN_CONTRAST = 4.5
 _LEAST = {"line": 1.0, "frame": 1.0, "frame.lit": 3.0, "nodata": 3.0, "disabled": 3.0}
 
 

@@ -20,9 +20,9 @@ from typing import Any
 import msgspec
 
 from cluster.backends.address import ETCD
-from cluster.backends.etcd.policy import policy_of
+from cluster.backends.etcd.policy import build_policy
 from cluster.backends.etcd.port import Refused
-from cluster.backends.etcd.raft_client import RaftKv, url_of
+from cluster.backends.etcd.raft_client import RaftKv, format_node_url
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us
@@ -30,7 +30,7 @@ from cluster.commands.roster import resolve
 from cluster.core.errors import EnvironmentFailed, ProtocolError
 from cluster.core.policy import Policy
 from cluster.core.types import MS, Micros, NodeId
-from cluster.faults.plan import FaultPlan, LinkFault, compose, sides_of
+from cluster.faults.plan import FaultPlan, LinkFault, compose, partition_sides
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.collector import Collector
@@ -48,8 +48,8 @@ from cluster.telemetry.events import (
     ProcessChanged,
     RoleTaken,
 )
-from cluster.telemetry.roster import roster_of
-from cluster.workload.run_clock import then_us
+from cluster.telemetry.roster import build_roster
+from cluster.workload.run_clock import to_run_time_us
 
 PACKAGES = ("aetcd",)  # for an external etcd; not preloaded, because grpc must not be imported before a fork
 PRELOADS = ("cluster.node.process", "cluster.backends.etcd.raft_client")
@@ -64,13 +64,13 @@ _CONFIRMED_WITHIN_S = 5.0
 
 def prepare(spec: GroupSpec, trace: Trace) -> RaftGroup:
     """Create the group. Raise `UsageError` for an invalid policy or invalid timers."""
-    return RaftGroup(spec, trace, policy_of(spec.options, spec.scale))
+    return RaftGroup(spec, trace, build_policy(spec.options, spec.scale))
 
 
 class RaftGroup(Group):
     """A `Group` of servers for the runner, and the `ProcessRegistry` of its own `Collector`."""
 
-    breaks_links = True
+    injects_link_faults = True
 
     def __init__(self, spec: GroupSpec, trace: Trace, policy: Policy) -> None:
         self._spec = spec
@@ -91,11 +91,11 @@ class RaftGroup(Group):
         self._connected = ConnectedNodes(clock)
         no_clients = WorkloadClients(clock, lambda history: None)
         self._collector = Collector(self, self._event_hub, self._connected, no_clients, _reject_attached_client)
-        self.urls = tuple(url_of(node, port, self._secret) for node, port in self._members.items())
+        self.urls = tuple(format_node_url(node, port, self._secret) for node, port in self._members.items())
 
     async def open(self) -> None:
         self._event_hub.listen(self._on_event)
-        self._event_hub.tell(
+        self._event_hub.emit(
             build_lab_opened(run="kv", seed=self._spec.seed, nodes=self.nodes, voters=self.nodes, policy=self._policy)
         )
         await self._collector.open(str(self._spec.folder / "control.sock"))
@@ -126,7 +126,7 @@ class RaftGroup(Group):
         )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
-    async def answers(self, name: str) -> None:
+    async def wait_ready(self, name: str) -> None:
         """Wait until a linearizable read that starts at this node succeeds, possibly after a redirect to the leader."""
         node = self._node_of_process[name]
         while self._event_hub.view.nodes[node].process != "up":
@@ -138,13 +138,13 @@ class RaftGroup(Group):
         finally:
             await kv.close()
 
-    def retune(self, options: Mapping[str, Any]) -> None:
-        self._policy = policy_of(options, self._spec.scale)
+    def update_options(self, options: Mapping[str, Any]) -> None:
+        self._policy = build_policy(options, self._spec.scale)
         self._connected.set_policy(self._policy.raft)
 
     # ---- process states and roles -------------------------------------------------------------------------------
 
-    def heard(self, report: Report) -> None:
+    def on_process_report(self, report: Report) -> None:
         node = self._node_of_process[report.name]
         match report:
             case Started(pid=pid, at_us=at_us):
@@ -161,10 +161,10 @@ class RaftGroup(Group):
                 pass
 
     def resolve(self, role: str) -> tuple[str, ...]:
-        return tuple(self._process_of_node[node] for node in resolve((role,), roster_of(self._event_hub.view)))
+        return tuple(self._process_of_node[node] for node in resolve((role,), build_roster(self._event_hub.view)))
 
     def _emit_process_state(self, node: NodeId, at_us: Micros, state: str, why: str) -> None:
-        self._event_hub.tell(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], why))
+        self._event_hub.emit(ProcessChanged(at_us, node, state, self._pids[node], self._epochs[node], why))
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
@@ -181,7 +181,7 @@ class RaftGroup(Group):
         if plan.links == self._plan.links:
             return
         self._plan = plan
-        self._event_hub.tell(PlanChanged(now_us(), plan, sides_of(plan, self._members)))
+        self._event_hub.emit(PlanChanged(now_us(), plan, partition_sides(plan, self._members)))
         self._connected.set_plan(plan)
         try:
             async with asyncio.timeout(_CONFIRMED_WITHIN_S):
@@ -244,7 +244,7 @@ class RaftGroup(Group):
 
     def _trace_event(self, event: RoleTaken | FaultHeard | NodeState, kind: str, fields: dict[str, object]) -> None:
         """Trace an event, converting its timestamp from machine time to run time, which excludes freezes."""
-        self._trace(self._process_of_node[event.node], kind, {"mono_ns": then_us(event.at_us) * 1_000, **fields})
+        self._trace(self._process_of_node[event.node], kind, {"mono_ns": to_run_time_us(event.at_us) * 1_000, **fields})
 
     async def _next_report(self) -> None:
         await self._event_arrived.wait()

@@ -3,7 +3,7 @@
 Import this module only in a process that will not fork again: gRPC's threads do not survive a fork.
 
 Invariants:
-- A failed write raises `Undecided` unless etcd explicitly rejected it. "Unavailable" can occur before or after commit.
+- A failed write raises `OutcomeUnknown` unless etcd explicitly rejected it. "Unavailable" can occur before or after commit.
 - Reads have no effect, so they are retried, and each member gets an equal share of the timeout.
 - Comparisons, revisions and leases have etcd's semantics. Lease TTLs are rounded up to whole seconds.
 """
@@ -18,8 +18,8 @@ from typing import Any, cast
 
 from aetcd import rpc
 
-from cluster.backends.address import ETCD, read
-from cluster.backends.etcd.members import Members, members_of
+from cluster.backends.address import ETCD, parse_urls
+from cluster.backends.etcd.members import Members, resolve_members
 from cluster.backends.etcd.port import (
     LINEARIZABLE,
     SERIALIZABLE,
@@ -30,19 +30,19 @@ from cluster.backends.etcd.port import (
     KeyValue,
     Page,
     Put,
+    PutResult,
     Range,
     Refused,
-    Txned,
+    TxnResult,
     TxnStep,
-    Wrote,
 )
-from cluster.backends.reachability import PATIENCE_S
-from cluster.core.errors import EnvironmentFailed, Undecided
+from cluster.backends.reachability import RESPONSE_TIMEOUT_S
+from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.kv import span
 
 CONNECT_TIMEOUT_S = 10.0
 # The prefix of every key that a run writes. Permissions on this prefix are sufficient.
-OURS = "faultline:"
+KEY_PREFIX = "faultline:"
 _RETRY_S = 0.05
 _NO_USER_ERROR = "user name is empty"
 _END_OF_KEYS = b"\0"  # as a range end, this means unbounded
@@ -66,13 +66,15 @@ class EtcdKv:
         self._members = members
 
     @classmethod
-    async def connecting_to(cls, urls: Iterable[str], timeout_ms: float) -> EtcdKv:
+    async def from_urls(cls, urls: Iterable[str], timeout_ms: float) -> EtcdKv:
         """Create a client that tries `urls` in order, without sending a request.
 
         Raise `EnvironmentFailed` if none of the host names resolves.
         """
         return cls(
-            Members(await members_of(address for url in urls for address in read(ETCD, url)), timeout_ms / 1_000)
+            Members(
+                await resolve_members(address for url in urls for address in parse_urls(ETCD, url)), timeout_ms / 1_000
+            )
         )
 
     @classmethod
@@ -83,8 +85,8 @@ class EtcdKv:
         `CONNECT_TIMEOUT_S`).
         """
         urls = tuple(urls)
-        where = ", ".join(address.where for url in urls for address in read(ETCD, url))
-        kv = await cls.connecting_to(urls, timeout_ms)
+        where = ", ".join(address.endpoint for url in urls for address in parse_urls(ETCD, url))
+        kv = await cls.from_urls(urls, timeout_ms)
         failures: list[rpc.AioRpcError] = []
         try:
             async with asyncio.timeout(within_s or CONNECT_TIMEOUT_S):
@@ -107,7 +109,7 @@ class EtcdKv:
         """Retry a read until it succeeds, keeping the last error in `failures`. Raise `Refused` on a permanent one."""
         while True:
             try:
-                await self._members.call("kv", "Range", rpc.RangeRequest(key=OURS.encode()))
+                await self._members.call("kv", "Range", rpc.RangeRequest(key=KEY_PREFIX.encode()))
             except rpc.AioRpcError as error:
                 if error.code() in _REFUSALS:
                     raise Refused(_error_text(error)) from error
@@ -142,21 +144,21 @@ class EtcdKv:
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
-    ) -> Txned:
+    ) -> TxnResult:
         request = rpc.TxnRequest(
             compare=[_compare(compare) for compare in compares],
             success=[_step_request(step) for step in then],
             failure=[_step_request(step) for step in otherwise],
         )
         answer = await self._write("kv", "Txn", request)
-        return Txned(answer.succeeded, tuple(map(_step_result, answer.responses)))
+        return TxnResult(answer.succeeded, tuple(map(_step_result, answer.responses)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
     async def grant(self, ttl_ms: float) -> int:
-        return (await self.granted(ttl_ms))[0]
+        return (await self.grant_with_ttl(ttl_ms))[0]
 
-    async def granted(self, ttl_ms: float) -> tuple[int, int]:
+    async def grant_with_ttl(self, ttl_ms: float) -> tuple[int, int]:
         """Grant a lease, and return `(lease ID, TTL in seconds)`. etcd raises a TTL that is below its minimum."""
         lease = await self._write("lease", "LeaseGrant", rpc.LeaseGrantRequest(TTL=math.ceil(ttl_ms / 1_000)))
         return lease.ID, lease.TTL
@@ -193,7 +195,7 @@ class EtcdKv:
         try:
             return await self._members.call(stub, method, request)
         except rpc.AioRpcError as error:
-            raise (Refused if error.code() in _REFUSALS else Undecided)(_error_text(error)) from error
+            raise (Refused if error.code() in _REFUSALS else OutcomeUnknown)(_error_text(error)) from error
 
 
 async def check(url: str) -> int:
@@ -201,13 +203,13 @@ async def check(url: str) -> int:
 
     Return the server's minimum lease TTL in milliseconds.
     """
-    kv = await EtcdKv.open((url,), timeout_ms=1_000 * PATIENCE_S, within_s=PATIENCE_S)
+    kv = await EtcdKv.open((url,), timeout_ms=1_000 * RESPONSE_TIMEOUT_S, within_s=RESPONSE_TIMEOUT_S)
     try:
-        lease, least_s = await kv.granted(1_000)
-        await kv.put(f"{OURS}check:{secrets.token_hex(8)}", "", lease)
+        lease, least_s = await kv.grant_with_ttl(1_000)
+        await kv.put(f"{KEY_PREFIX}check:{secrets.token_hex(8)}", "", lease)
         await kv.revoke(lease)
-    except (Refused, Undecided) as error:
-        raise EnvironmentFailed(f"cannot write keys with the prefix {OURS!r}: {error}") from None
+    except (Refused, OutcomeUnknown) as error:
+        raise EnvironmentFailed(f"cannot write keys with the prefix {KEY_PREFIX!r}: {error}") from None
     finally:
         await kv.close()
     return least_s * 1_000
@@ -262,10 +264,10 @@ def _encoded_end_of_range(end: str | None) -> bytes:
     return _END_OF_KEYS if end is None else end.encode()
 
 
-def _step_result(response: Any) -> Wrote | Deleted | Page:
+def _step_result(response: Any) -> PutResult | Deleted | Page:
     match response.WhichOneof("response"):
         case "response_put":
-            return Wrote(response.response_put.header.revision)
+            return PutResult(response.response_put.header.revision)
         case "response_delete_range":
             return Deleted(response.response_delete_range.deleted)
         case _:

@@ -65,7 +65,7 @@ class Status(msgspec.Struct, frozen=True, rename="camel"):
     raft_applied_index: int = 0
 
     @property
-    def leads(self) -> bool:
+    def is_leader(self) -> bool:
         return self.leader == self.header.member_id
 
 
@@ -90,7 +90,7 @@ class EtcdGroup(Group):
         """Return the launch command of a member. `urls` are the advertised peer URLs of all members, including it."""
         peers = dict(zip(self._spec.names, urls if self.peers and urls else self._listen, strict=True))
         client = f"http://127.0.0.1:{self._ports[name]}"
-        heartbeat_ms = heartbeat_of(self._spec)
+        heartbeat_ms = heartbeat_interval_ms(self._spec)
         argv = (
             self._program,
             "--name",
@@ -114,7 +114,7 @@ class EtcdGroup(Group):
         )
         return Launch(_ENTRY, msgspec.msgpack.encode(Member(argv, str(pid_file(self._spec.folder, name)))))
 
-    async def answers(self, name: str) -> None:
+    async def wait_ready(self, name: str) -> None:
         while True:
             if b'"health":"true"' in await _send_http(self._ports[name], _HEALTH):
                 return
@@ -122,7 +122,7 @@ class EtcdGroup(Group):
 
     # ---- roles --------------------------------------------------------------------------------------------------
 
-    def heard(self, report: Report) -> None:
+    def on_process_report(self, report: Report) -> None:
         if state := _STATES.get(type(report)):
             self._states[report.name] = state
             self._last_status.pop(report.name, None)  # may be stale after a state change
@@ -140,14 +140,18 @@ class EtcdGroup(Group):
                 and (status := await _fetch_status(self._ports[name]))
                 and self._states[name] == "up"
             ):
-                if status.leads and self._leader_of_term.setdefault(status.raft_term, name) != name:
+                if status.is_leader and self._leader_of_term.setdefault(status.raft_term, name) != name:
                     # The member has won the next term: etcd updates the leader before the term.
                     await asyncio.sleep(_POLL_S)
                     continue
                 self._last_status[name] = status
                 self._ids[status.header.member_id] = name
                 leader = self._ids.get(status.leader, "")
-                role = {"role": "leader" if status.leads else "follower", "term": status.raft_term, "leader": leader}
+                role = {
+                    "role": "leader" if status.is_leader else "follower",
+                    "term": status.raft_term,
+                    "leader": leader,
+                }
                 if role != before:
                     self._trace(name, "raft.role", role)
                     before = role
@@ -161,7 +165,7 @@ class EtcdGroup(Group):
         claims = [
             (status.raft_term, node)
             for node, name in nodes.items()
-            if (status := self._last_status.get(name)) and status.leads
+            if (status := self._last_status.get(name)) and status.is_leader
         ]
         states = {
             state: tuple(node for node, name in nodes.items() if self._states[name] == state)
@@ -174,7 +178,7 @@ class EtcdGroup(Group):
         return tuple(nodes[node] for node in resolve((role,), roster))
 
 
-def heartbeat_of(spec: GroupSpec) -> int:
+def heartbeat_interval_ms(spec: GroupSpec) -> int:
     """Return the scaled heartbeat interval in milliseconds, capped so that etcd allows the spec's lease TTL."""
     wanted_ms = _HEARTBEAT_MS * spec.scale
     if lease := lease_ms(spec.options) * spec.scale:

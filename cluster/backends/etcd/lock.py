@@ -8,14 +8,14 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.backends.etcd.port import Compare, Kv, Put, Refused, Wrote
-from cluster.core.errors import Undecided
+from cluster.backends.etcd.port import Compare, Kv, Put, PutResult, Refused
+from cluster.core.errors import OutcomeUnknown
 
 
 class KvLock:
     """Named locks on a `Kv`. `prefix` separates runs that share a server.
 
-    Methods propagate `Refused` and `Undecided` from the store, but `acquire` treats an unknown outcome as failure.
+    Methods propagate `Refused` and `OutcomeUnknown` from the store, but `acquire` treats an unknown outcome as failure.
     """
 
     def __init__(self, kv: Kv, prefix: str) -> None:
@@ -29,7 +29,7 @@ class KvLock:
             return None  # this read is cheap; granting and revoking an unused lease costs two writes
         try:
             lease = await self._kv.grant(ttl_ms)
-        except Undecided:
+        except OutcomeUnknown:
             return None  # if the lease was granted, it has no keys and will expire
         token = await self._create_lock_key(self._key(name), owner, lease)
         if token is None:
@@ -41,18 +41,18 @@ class KvLock:
     async def _create_lock_key(self, key: str, owner: str, lease: int) -> int | None:
         try:
             made = await self._kv.txn((Compare(key, "create", "=", 0),), (Put(key, owner, lease),))
-        except (Undecided, Refused):
+        except (OutcomeUnknown, Refused):
             return None
         if not made.succeeded:
             return None
         (wrote,) = made.steps
-        assert isinstance(wrote, Wrote)
+        assert isinstance(wrote, PutResult)
         return wrote.revision
 
     async def _revoke_lease(self, lease: int) -> None:
         try:
             await self._kv.revoke(lease)
-        except (Undecided, Refused):
+        except (OutcomeUnknown, Refused):
             pass  # the lease is not renewed, so it will expire
 
     async def extend(self, name: str, owner: str, ttl_ms: int) -> bool:

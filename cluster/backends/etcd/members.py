@@ -39,7 +39,7 @@ class Member:
         self._address = address
         options = (
             ("grpc.enable_http_proxy", 0),
-            ("grpc.default_authority", address.where),
+            ("grpc.default_authority", address.endpoint),
             ("grpc.initial_reconnect_backoff_ms", 100),
             ("grpc.max_reconnect_backoff_ms", 1_000),
         )
@@ -128,7 +128,7 @@ class Members:
             await member.channel.close()
 
 
-async def members_of(addresses: Iterable[Address]) -> list[Member]:
+async def resolve_members(addresses: Iterable[Address]) -> list[Member]:
     """Return a member for each IP address of each host. Raise `EnvironmentFailed` if no host name resolves."""
     found = []
     unknown = []

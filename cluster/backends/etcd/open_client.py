@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from cluster.backends.etcd.port import Kv
 from cluster.backends.etcd.raft_client import ATTEMPT_MS, RaftKv
-from cluster.core.types import Dice
+from cluster.core.types import Rng
 
 
 async def open_urls(
-    urls: tuple[str, ...], name: str, dice: Dice, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
+    urls: tuple[str, ...], name: str, dice: Rng, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
 ) -> Kv:
     """Open a client for the servers at `urls`.
 
@@ -27,6 +27,6 @@ async def open_urls(
         from cluster.backends.etcd.etcd_client import EtcdKv
 
         if first:
-            return await EtcdKv.connecting_to((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
+            return await EtcdKv.from_urls((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
         return await EtcdKv.open(urls, timeout_ms)
     return RaftKv(urls, name, dice, attempt_ms=attempt_ms, timeout_ms=timeout_ms, first=f"n{first}" if first else "")

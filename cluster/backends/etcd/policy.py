@@ -17,7 +17,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.commands.toggles import toggles, with_toggle
+from cluster.commands.toggles import setting_sections, with_setting
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
@@ -33,7 +33,7 @@ _NUMBER = re.compile(r"\d+(\.\d+)?\Z")
 _PART_OF_TIMEOUT = re.compile(r"T(?:/(\d+(?:\.\d+)?)|\*(\d+(?:\.\d+)?))\Z")
 
 
-def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
+def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     """Build the scaled policy from backend options. Raise `UsageError` for an unknown field or an invalid value."""
     timers: Mapping[str, str] = options.get("timers_ms", {})
     for name in timers:
@@ -47,9 +47,9 @@ def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
         raise UsageError(f"timers_ms.spread: expected {' or '.join(SPREADS)}, not {spread!r}")
     policy = _policy_of_timers(heartbeat_ms * scale, election_ms * scale, SPREADS[spread])
     for field, value in options.get("policy", {}).items():
-        if field not in toggles():
-            raise UsageError(f"policy: unknown field {field!r}{did_you_mean(field, toggles())}")
-        policy = with_toggle(policy, field, value)
+        if field not in setting_sections():
+            raise UsageError(f"policy: unknown field {field!r}{did_you_mean(field, setting_sections())}")
+        policy = with_setting(policy, field, value)
     return policy
 
 

@@ -40,11 +40,11 @@ __all__ = [
     "Kv",
     "Page",
     "Put",
+    "PutResult",
     "Range",
     "Refused",
+    "TxnResult",
     "TxnStep",
-    "Txned",
-    "Wrote",
 ]
 
 
@@ -52,13 +52,13 @@ class Refused(FaultlineError):
     """The operation definitely had no effect. The message gives the reason."""
 
 
-class Wrote(msgspec.Struct, frozen=True):
+class PutResult(msgspec.Struct, frozen=True):
     """The result of a `Put` in a transaction: the revision that it created."""
 
     revision: int
 
 
-class Txned(msgspec.Struct, frozen=True):
+class TxnResult(msgspec.Struct, frozen=True):
     """The result of a transaction.
 
     Attributes:
@@ -67,7 +67,7 @@ class Txned(msgspec.Struct, frozen=True):
     """
 
     succeeded: bool
-    steps: tuple[Wrote | Deleted | Page, ...]
+    steps: tuple[PutResult | Deleted | Page, ...]
 
 
 class Kv(Protocol):
@@ -90,7 +90,7 @@ class Kv(Protocol):
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
-    ) -> Txned:
+    ) -> TxnResult:
         """Run `then` if all `compares` are true, or else `otherwise`, atomically and in one revision."""
 
     async def grant(self, ttl_ms: float) -> int:

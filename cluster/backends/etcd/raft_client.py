@@ -11,10 +11,10 @@ import asyncio
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
-from cluster.backends.etcd.port import Refused, Txned, Wrote
-from cluster.core.errors import Undecided, UsageError
+from cluster.backends.etcd.port import PutResult, Refused, TxnResult
+from cluster.core.errors import OutcomeUnknown, UsageError
 from cluster.core.kv import span
-from cluster.core.kv.limits import refusal_reason
+from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import (
     COMPACTED,
     FUTURE,
@@ -40,8 +40,8 @@ from cluster.core.kv.ops import (
     Txn,
     TxnStep,
 )
-from cluster.core.types import MS, Dice
-from cluster.workload.route import Route
+from cluster.core.types import MS, Rng
+from cluster.workload.route import Router
 from cluster.workload.run_clock import now_us
 
 # The timeout of one read attempt, so that an isolated node cannot use up the time in which others could respond.
@@ -51,7 +51,7 @@ _PAUSE_S = 0.02
 _DEFINITE_ERRORS = (COMPACTED, FUTURE, NO_LEASE, NO_SPACE)
 
 
-def url_of(node: str, port: int, secret: bytes) -> str:
+def format_node_url(node: str, port: int, secret: bytes) -> str:
     return f"raft://:{secret.hex()}@127.0.0.1:{port}/{node}"
 
 
@@ -68,14 +68,14 @@ class RaftKv:
         self,
         urls: Iterable[str],
         name: str,
-        dice: Dice,
+        dice: Rng,
         *,
         first: str = "",
         attempt_ms: float = ATTEMPT_MS,
         timeout_ms: float = TIMEOUT_MS,
     ) -> None:
         members, secret = _members_and_secret(urls)
-        self._route = Route(name, members, tuple(members), secret, dice)
+        self._route = Router(name, members, tuple(members), secret, dice)
         self._route.target = first or self._route.target
         self._attempt_us = round(attempt_ms * MS)
         self._timeout_us = round(timeout_ms * MS)
@@ -114,10 +114,10 @@ class RaftKv:
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
-    ) -> Txned:
+    ) -> TxnResult:
         reply = await self._request(Txn(compares, then, otherwise))
         assert isinstance(reply.body, Branch)
-        return Txned(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
+        return TxnResult(reply.body.succeeded, tuple(map(_step_result, reply.body.replies)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
@@ -147,18 +147,18 @@ class RaftKv:
     # ---- requests -----------------------------------------------------------------------------------------------
 
     async def _request(self, operation: Operation) -> Reply:
-        if reason := refusal_reason(operation):
+        if reason := validation_error(operation):
             raise Refused(reason)
         ends_us = now_us() + self._timeout_us
         while True:
             # A write attempt gets all the remaining time: abandoning it early would only make its outcome unknown.
             left_us = max(0, ends_us - now_us())
             reads = isinstance(operation, READS)
-            reply, node = await self._route.ask(operation, min(self._attempt_us, left_us) if reads else left_us)
+            reply, node = await self._route.request(operation, min(self._attempt_us, left_us) if reads else left_us)
             if reply.outcome == "ok":
                 return reply
             if reply.outcome == "unknown" and not reads:
-                raise Undecided(f"{node}: {reply.error}")
+                raise OutcomeUnknown(f"{node}: {reply.error}")
             if reply.outcome == "fail" and (reply.revision > 0 or reply.error in _DEFINITE_ERRORS):
                 raise Refused(reply.error)  # rejected by the state machine, so a retry would not help
             if now_us() >= ends_us:
@@ -181,7 +181,7 @@ def _members_and_secret(urls: Iterable[str]) -> tuple[dict[str, int], bytes]:
     return members, secret
 
 
-def _step_result(reply: Reply) -> Wrote | Deleted | Page:
+def _step_result(reply: Reply) -> PutResult | Deleted | Page:
     if isinstance(reply.body, Deleted | Page):
         return reply.body
-    return Wrote(reply.revision)
+    return PutResult(reply.revision)

@@ -116,7 +116,7 @@ class PersistentBroker(Broker):
             PersistentHandler.tasks.create_task(_deliver(flow))
 
 
-class Password(BaseAuthPlugin):
+class PasswordAuthPlugin(BaseAuthPlugin):
     """An authentication plugin that checks the password shared by all clients of a run."""
 
     async def authenticate(self, *, session: Session) -> bool:
@@ -133,7 +133,7 @@ async def run_broker(port: int, secret: str) -> None:
     """Serve on loopback until this process ends."""
     amqtt.broker.BrokerProtocolHandler = PersistentHandler
     listener = {"type": "tcp", "bind": f"127.0.0.1:{port}", "max_connections": 200}
-    plugins = {f"{__name__}.{Password.__name__}": {"secret": secret}}
+    plugins = {f"{__name__}.{PasswordAuthPlugin.__name__}": {"secret": secret}}
     async with asyncio.TaskGroup() as PersistentHandler.tasks:
         await PersistentBroker({"listeners": {"default": listener}, "plugins": plugins}).start()
         await asyncio.get_running_loop().create_future()

@@ -17,14 +17,14 @@ from typing import Self
 import msgspec
 from aiomqtt import Client, MqttError
 
-from cluster.backends.address import MQTT, read
+from cluster.backends.address import MQTT, parse_urls
 from cluster.backends.environment import bypass_proxy_for_loopback
-from cluster.backends.reachability import PATIENCE_S, tls_context_of
+from cluster.backends.reachability import RESPONSE_TIMEOUT_S, build_tls_context
 from cluster.core.errors import EnvironmentFailed
 
 TIMEOUT_S = 30.0
 # The prefix of every topic that a run uses. Permissions on this prefix are sufficient.
-OURS = "faultline:"
+TOPIC_PREFIX = "faultline:"
 
 
 class Message(msgspec.Struct, frozen=True):
@@ -36,11 +36,11 @@ class Message(msgspec.Struct, frozen=True):
     number: int
 
 
-class MqttPort:
+class MqttClient:
     """One MQTT session. If `persistent`, the broker keeps its subscriptions and queues messages while it is offline."""
 
     def __init__(self, url: str, client_id: str, *, persistent: bool = False, acks_itself: bool = True) -> None:
-        (broker,) = read(MQTT, url)
+        (broker,) = parse_urls(MQTT, url)
         bypass_proxy_for_loopback(broker.host)  # paho obeys mqtt_proxy if PySocks is installed
         self._client = Client(
             broker.host,
@@ -50,7 +50,7 @@ class MqttPort:
             identifier=client_id,
             clean_session=not persistent,
             timeout=TIMEOUT_S,
-            tls_context=tls_context_of(**broker.options) if broker.scheme == MQTT.secure else None,
+            tls_context=build_tls_context(**broker.options) if broker.scheme == MQTT.secure else None,
         )
         # aiomqtt 2 has no manual acknowledgement option, but the underlying paho client has a public one.
         self._client._client.manual_ack_set(not acks_itself)
@@ -91,17 +91,17 @@ class MqttPort:
 
 async def check(url: str) -> int:
     """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`. Return 0: no minimum TTL."""
-    name = f"{OURS}check:{secrets.token_hex(8)}"
-    async with MqttPort(url, name) as port:
+    name = f"{TOPIC_PREFIX}check:{secrets.token_hex(8)}"
+    async with MqttClient(url, name) as port:
         await port.subscribe(name, 1)
         await port.publish(name, b"", 1)
         try:
-            async with asyncio.timeout(PATIENCE_S):
+            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 await port.next()
         except TimeoutError:
             # A broker silently drops messages that the client is not permitted to publish.
             raise EnvironmentFailed(
-                f"messages published to topics with the prefix {OURS!r} are not delivered: "
+                f"messages published to topics with the prefix {TOPIC_PREFIX!r} are not delivered: "
                 "check this user's permissions"
             ) from None
     return 0

@@ -50,8 +50,8 @@ class AmqttGroup(Group):
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         return Launch(_ENTRY, msgspec.msgpack.encode(self._servers[name]))
 
-    async def answers(self, name: str) -> None:
-        await answers(self._servers[name])
+    async def wait_ready(self, name: str) -> None:
+        await wait_for_broker(self._servers[name])
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> AmqttGroup:
@@ -73,7 +73,7 @@ def serve(payload: bytes) -> None:
         runner.run(run_broker(server.port, server.password))
 
 
-async def answers(server: Server) -> None:
+async def wait_for_broker(server: Server) -> None:
     """Wait, without a timeout, until the broker accepts a session."""
     while True:
         try:

@@ -19,7 +19,7 @@ import msgspec
 
 from cluster.backends.environment import exec_server
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
-from cluster.backends.mqtt.embedded import CHECK, PORTS_EACH, PRELOADS, URLS, USER, Server, answers
+from cluster.backends.mqtt.embedded import CHECK, PORTS_EACH, PRELOADS, URLS, USER, Server, wait_for_broker
 from cluster.core.errors import EnvironmentFailed
 
 __all__ = ["CHECK", "PACKAGES", "PORTS_EACH", "PRELOADS", "URLS", "MosquittoGroup", "prepare", "serve"]
@@ -43,8 +43,8 @@ class MosquittoGroup(Group):
     def launch(self, name: str, urls: tuple[str, ...] = ()) -> Launch:
         return Launch(_ENTRY, msgspec.msgpack.encode(self._argv[name]))
 
-    async def answers(self, name: str) -> None:
-        await answers(self._servers[name])
+    async def wait_ready(self, name: str) -> None:
+        await wait_for_broker(self._servers[name])
 
 
 def prepare(spec: GroupSpec, trace: Trace) -> MosquittoGroup:

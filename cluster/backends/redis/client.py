@@ -17,11 +17,11 @@ from cluster.core.errors import EnvironmentFailed
 CONNECT_TIMEOUT_S = 5.0
 CONNECTIONS_MAX = 64
 # The prefix of every key that a run writes. Permissions on this prefix are sufficient.
-OURS = "faultline:"
+KEY_PREFIX = "faultline:"
 _WRITE_TEST_SCRIPT = "redis.call('set', KEYS[1], '', 'PX', 1000) return redis.call('del', KEYS[1])"
 
 
-class RedisPort:
+class RedisClient:
     """The subset of Redis commands that incidents use. Except in `ping`, redis-py's errors propagate unchanged."""
 
     def __init__(self, url: str) -> None:
@@ -102,11 +102,11 @@ class RedisPort:
 
 async def check(url: str) -> int:
     """Verify that a run can write keys at `url`, or raise `EnvironmentFailed`. Return 0: there is no minimum TTL."""
-    port = RedisPort(url)
+    port = RedisClient(url)
     try:
         if await port.is_cluster_node():
             raise EnvironmentFailed("Redis cluster mode is not supported: use a standalone server, or omit --backend")
-        await port.script(_WRITE_TEST_SCRIPT, (f"{OURS}check:{secrets.token_hex(8)}",))
+        await port.script(_WRITE_TEST_SCRIPT, (f"{KEY_PREFIX}check:{secrets.token_hex(8)}",))
     except (RedisError, OSError) as error:
         reason = " ".join(str(error).split())
         if reason.startswith(("HELLO must be called", "Authentication required")):

@@ -59,7 +59,7 @@ _RESTORE_TTLS = "for i = 1, #ARGV, 2 do redis.call('PEXPIRE', ARGV[i], ARGV[i + 
 class ValkeyGroup(Group):
     """Independent servers or, with the `replicate` option, a primary (the first) with asynchronous replicas."""
 
-    awake = True
+    runs_while_frozen = True
 
     def __init__(self, servers: dict[str, Server]) -> None:
         self._saved_ttls: dict[str, list[Any]] = {}
@@ -72,14 +72,14 @@ class ValkeyGroup(Group):
             server = msgspec.structs.replace(server, primary=urls[0])
         return Launch(_ENTRY, msgspec.msgpack.encode(server))
 
-    async def answers(self, name: str) -> None:
-        await answers(self._servers[name])
+    async def wait_ready(self, name: str) -> None:
+        await wait_for_server(self._servers[name])
 
-    async def stand(self) -> None:
+    async def freeze(self) -> None:
         for name, server in self._servers.items():
             self._saved_ttls[name] = [] if server.primary else await _eval(server, _REMOVE_TTLS)
 
-    async def go_on(self) -> None:
+    async def resume(self) -> None:
         for name, server in self._servers.items():
             if ttls := self._saved_ttls.pop(name, []):
                 await _eval(server, _RESTORE_TTLS, *ttls)
@@ -154,7 +154,7 @@ async def _eval(server: Server, script: str, *args: Any) -> Any:
         return await client.eval(script, 0, *args)
 
 
-async def answers(server: Server) -> None:
+async def wait_for_server(server: Server) -> None:
     """Wait, without a timeout, until the server responds to PING and, if it is a replica, is in sync."""
     while True:
         try:

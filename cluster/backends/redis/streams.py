@@ -16,14 +16,14 @@ from redis.exceptions import RedisError, ResponseError
 from cluster.backends.redis.client import CONNECT_TIMEOUT_S
 from cluster.core.errors import EnvironmentFailed
 
-KEPT_S = 3_600
+STREAM_TTL_S = 3_600
 BATCH = 10
 _FIELD = b"body"
 
 Entry = tuple[str, str, bytes]  # stream, id, body
 
 
-class StreamPort:
+class StreamClient:
     """A client for streams and pub/sub. It adds no prefix to stream or channel names."""
 
     def __init__(self, url: str) -> None:
@@ -48,7 +48,7 @@ class StreamPort:
     async def append(self, stream: str, body: bytes) -> str:
         """Append an entry (XADD), and return its ID."""
         entry = await self._redis.xadd(stream, {_FIELD: body})
-        await self._redis.expire(stream, KEPT_S)
+        await self._redis.expire(stream, STREAM_TTL_S)
         return _text(entry)
 
     async def join(self, stream: str, group: str) -> None:
@@ -93,7 +93,7 @@ class StreamPort:
         """Publish a message to the channel's current subscribers."""
         await self._redis.publish(channel, body)
 
-    async def listen(self, channel: str) -> None:
+    async def subscribe(self, channel: str) -> None:
         """Subscribe to a channel, and wait for the server to confirm."""
         if self._channels is None:
             self._channels = self._redis.pubsub()
@@ -101,7 +101,7 @@ class StreamPort:
         while (await self._next_pubsub_message())["type"] != "subscribe":
             pass
 
-    async def hear(self) -> tuple[str, bytes]:
+    async def receive(self) -> tuple[str, bytes]:
         """Wait for the next pub/sub message, and return `(channel, body)`."""
         while not self._received_messages:
             await self._next_pubsub_message()

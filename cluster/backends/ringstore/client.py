@@ -20,7 +20,7 @@ from cluster.net.framing import FrameSplitter
 HOST = "127.0.0.1"
 
 
-def url_of(process: str, port: int, secret: bytes) -> str:
+def format_node_url(process: str, port: int, secret: bytes) -> str:
     return f"store://:{secret.hex()}@{HOST}:{port}/{process}"
 
 
@@ -37,7 +37,7 @@ class StoreClient:
     def nodes(self) -> tuple[str, ...]:
         return tuple(self._node_addresses)
 
-    async def ask(self, node: str, request: Request, timeout_us: Micros) -> Reply:
+    async def request(self, node: str, request: Request, timeout_us: Micros) -> Reply:
         """Send a request to the coordinator `node`. The timeout includes connecting; failures are returned."""
         sent = False
         try:

@@ -17,14 +17,14 @@ from typing import Any
 import msgspec
 
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
-from cluster.backends.ringstore.client import StoreClient, url_of
-from cluster.backends.ringstore.layout import layout_of, rack_of
-from cluster.backends.ringstore.policy import data_centres, policy_of
+from cluster.backends.ringstore.client import StoreClient, format_node_url
+from cluster.backends.ringstore.layout import build_layout, nodes_in_rack
+from cluster.backends.ringstore.policy import build_policy, data_centres
 from cluster.backends.ringstore.protocol import (
     EXIT_NO_SEEDS,
     FROM_NODE,
     TO_NODE,
-    PlanInForce,
+    PlanApplied,
     Registry,
     SetPlan,
     SetPolicy,
@@ -56,14 +56,14 @@ _ENTRY_MS = 2_000
 
 def prepare(spec: GroupSpec, trace: Trace) -> StoreGroup:
     """Create the group without starting it. Raise `UsageError` for an invalid policy or timer."""
-    return StoreGroup(spec, trace, policy_of(spec.options, spec.scale))
+    return StoreGroup(spec, trace, build_policy(spec.options, spec.scale))
 
 
 class StoreGroup(Group):
     """The nodes of one ring store, and the control connections to them."""
 
-    breaks_links = True
-    leaves_with = EXIT_NO_SEEDS
+    injects_link_faults = True
+    voluntary_exit_status = EXIT_NO_SEEDS
 
     def __init__(self, spec: GroupSpec, trace: Trace, policy: Policy) -> None:
         self._spec = spec
@@ -71,7 +71,7 @@ class StoreGroup(Group):
         self._policy = policy
         self._secret = secrets.token_bytes(32)
         self._ports = dict(zip(spec.names, spec.ports, strict=True))
-        self._layout = layout_of(spec.names, data_centres(spec.options), spec.options.get("policy", {}))
+        self._layout = build_layout(spec.names, data_centres(spec.options), spec.options.get("policy", {}))
         self._registry = None
         if self._layout.seeds == ():
             self._registry = Registry(
@@ -85,7 +85,9 @@ class StoreGroup(Group):
         self._node_by_connection: dict[CallbackConnection[Any], NodeId] = {}
         self._state_changed = asyncio.Event()
         self._server: asyncio.Server | None = None
-        self.urls = tuple(url_of(name, port, self._secret) for name, port in zip(spec.names, spec.ports, strict=True))
+        self.urls = tuple(
+            format_node_url(name, port, self._secret) for name, port in zip(spec.names, spec.ports, strict=True)
+        )
 
     async def open(self) -> None:
         path = str(self._spec.folder / "control.sock")
@@ -124,27 +126,27 @@ class StoreGroup(Group):
         )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
 
-    async def answers(self, name: str) -> None:
+    async def wait_ready(self, name: str) -> None:
         """Wait until a read through this node succeeds: at level ALL, or ONE after a restart, as peers may be down."""
         while name not in self._plan_versions:
             await self._state_changed.wait()
         client = StoreClient(self.urls, f"wait.{name}")
         probe = Read("", ALL if self._starts[name] == 1 else ONE)
         try:
-            while (await client.ask(name, probe, _PROBE_US)).outcome != "ok":
+            while (await client.request(name, probe, _PROBE_US)).outcome != "ok":
                 pass  # no backoff: the node responds only when it has a result or times out
         finally:
             client.close()
 
-    def retune(self, options: Mapping[str, Any]) -> None:
-        self._policy = policy_of(options, self._spec.scale)
+    def update_options(self, options: Mapping[str, Any]) -> None:
+        self._policy = build_policy(options, self._spec.scale)
         for connection in self._node_by_connection:
             connection.send(TO_NODE, SetPolicy(self._policy.ringstore))
 
-    def heard(self, report: Report) -> None:
+    def on_process_report(self, report: Report) -> None:
         if isinstance(report, Exited):
             self._plan_versions.pop(report.name, None)
-            if report.status == self.leaves_with:
+            if report.status == self.voluntary_exit_status:
                 self._ended_by_themselves.add(report.name)
             else:
                 self._ended_by_themselves.discard(report.name)
@@ -152,7 +154,7 @@ class StoreGroup(Group):
 
     def resolve(self, role: str) -> tuple[str, ...]:
         """Return the nodes of the rack named `role`, as in the target `db.r2`."""
-        nodes = rack_of(self._layout.ring, role)
+        nodes = nodes_in_rack(self._layout.ring, role)
         if not nodes:
             raise UsageError(f"the store has no node in rack {role!r}")
         return nodes
@@ -181,7 +183,7 @@ class StoreGroup(Group):
 
     # ---- messages from nodes ------------------------------------------------------------------------------------
 
-    def _on_message(self, connection: CallbackConnection[PlanInForce | Traced], message: PlanInForce | Traced) -> None:
+    def _on_message(self, connection: CallbackConnection[PlanApplied | Traced], message: PlanApplied | Traced) -> None:
         if isinstance(message, Traced):
             self._trace(message.node, f"store.{message.event}", {"mono_ns": message.at_us * 1_000, **message.fields})
         else:

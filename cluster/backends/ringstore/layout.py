@@ -9,7 +9,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from cluster.core.ringstore.ring import Member, Standing, even_tokens
+from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from cluster.core.types import NodeId
 
 NONE = "none"
@@ -29,7 +29,7 @@ class Layout(msgspec.Struct, frozen=True):
     later: frozenset[NodeId]
 
 
-def layout_of(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Mapping[str, str]) -> Layout:
+def build_layout(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Mapping[str, str]) -> Layout:
     """Assign nodes, in order, to the data centers `dcs` and their racks. `policy_fields` must already be validated."""
     per_dc = -(-len(nodes) // len(dcs))
     racks = int(policy_fields.get("racks", per_dc))
@@ -40,13 +40,13 @@ def layout_of(nodes: tuple[NodeId, ...], dcs: tuple[str, ...], policy_fields: Ma
     for i, node in enumerate(nodes):
         dc, position = divmod(i, per_dc)
         rack = dc * racks + position // per_rack + 1
-        ring[node] = Member(1, Standing.NORMAL, dcs[dc], f"r{rack}", tokens[node])
+        ring[node] = Member(1, MemberStatus.NORMAL, dcs[dc], f"r{rack}", tokens[node])
     seeds = _seeds(ring, policy_fields.get("seeds", "none"))
     later = _started_last(nodes, seeds, policy_fields.get("order", "together")) if seeds else ()
     return Layout(ring, seeds, frozenset(later))
 
 
-def rack_of(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
+def nodes_in_rack(ring: Mapping[NodeId, Member], rack: str) -> tuple[NodeId, ...]:
     return tuple(node for node, member in ring.items() if member.rack == rack)
 
 

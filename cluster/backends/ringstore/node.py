@@ -1,4 +1,4 @@
-"""Drives a `StoreNode` state machine with real sockets, timers and storage, one step at a time.
+"""Drives a `RingStoreNode` state machine with real sockets, timers and storage, one step at a time.
 
 Invariants:
 - Each step handles, in order: a detected freeze, connection input, one datagram, timers, and the remaining datagrams.
@@ -13,20 +13,31 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from cluster.backends.ringstore.protocol import PEER, REPLY, REQUEST, ClientReply, PlanInForce, StoreSpec, Traced
+from cluster.backends.ringstore.protocol import PEER, REPLY, REQUEST, ClientReply, PlanApplied, StoreSpec, Traced
 from cluster.backends.ringstore.rowfile import RowFile
-from cluster.core.clock import FreezeWatch
+from cluster.core.clock import PauseDetector
 from cluster.core.effects import FromGossip, SendGossip
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.policy import RingstorePolicy
 from cluster.core.raft.ready import Froze
 from cluster.core.ringstore.messages import Message
-from cluster.core.ringstore.ready import Answer, Asked, GaveUp, Heard, Named, Persist, Persisted, Send, Tick, Trace
-from cluster.core.store_node import StoreNode, StoreNodeEffect, StoreNodeInput
-from cluster.core.types import Dice, Micros, NodeId
+from cluster.core.ringstore.ready import (
+    GaveUp,
+    MessageReceived,
+    Persist,
+    Persisted,
+    RequestReceived,
+    SeedsDiscovered,
+    Send,
+    SendReply,
+    Tick,
+    Trace,
+)
+from cluster.core.store_node import RingStoreNode, RingStoreNodeEffect, RingStoreNodeInput
+from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan
 from cluster.net.wire import Proof
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.fault_shim import FaultShim
 from cluster.node.listener import Identity
 from cluster.node.transport import Transport
@@ -41,8 +52,8 @@ class LiveNode:
     def __init__(
         self,
         spec: StoreSpec,
-        dice: Dice,
-        tell: Callable[[PlanInForce | Traced], None],
+        dice: Rng,
+        tell: Callable[[PlanApplied | Traced], None],
         broken: Callable[[BaseException], None],
     ) -> None:
         self._spec = spec
@@ -50,15 +61,15 @@ class LiveNode:
         self._on_fatal_error = broken
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
-        self._node = StoreNode(
+        self._node = RingStoreNode(
             spec.node, ring, spec.policy, dice, spec.life, self._file.rows(), self._file.hints(), spec.seeds
         )
         self._shim = FaultShim(spec.node, dice)
-        complaints = Complaints(lambda text: self._trace("complaint", text=text), now_us)
+        complaints = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.life, spec.ports, spec.secret)
         self._transport = Transport(identity, self._shim, self, self._open_client, complaints, dice, PEER)
-        self._freeze_watch = FreezeWatch(spec.policy.freeze_gap_us, now_us())
-        self._waiting_inputs: deque[StoreNodeInput] = deque()
+        self._freeze_watch = PauseDetector(spec.policy.freeze_gap_us, now_us())
+        self._waiting_inputs: deque[RingStoreNodeInput] = deque()
         self._datagrams: deque[FromGossip] = deque()
         self._persists: list[Persist] = []
         self._clients: dict[int, tuple[ClientSession, int]] = {}  # token -> (session, client's request ID)
@@ -79,16 +90,16 @@ class LiveNode:
     def apply(self, plan: FaultPlan) -> None:
         """Apply a fault plan unless a newer one is active, and confirm the active version to the runner."""
         self._shim.apply(plan, now_us())
-        self._send_to_runner(PlanInForce(self._spec.node, self._shim.version))
+        self._send_to_runner(PlanApplied(self._spec.node, self._shim.version))
         self.wake()
 
-    def retune(self, policy: RingstorePolicy) -> None:
+    def update_policy(self, policy: RingstorePolicy) -> None:
         """Apply a new policy between steps."""
         self._node.store.retune(policy)
 
-    def named(self, seed: NodeId) -> None:
+    def on_seed_discovered(self, seed: NodeId) -> None:
         """Queue a seed that the registry reported."""
-        self._waiting_inputs.append(Named((seed,)))
+        self._waiting_inputs.append(SeedsDiscovered((seed,)))
         self.wake()
 
     # ---- input --------------------------------------------------------------------------------------------------
@@ -96,7 +107,7 @@ class LiveNode:
     def peer(self, sender: NodeId, messages: Sequence[Message]) -> None:
         """Queue peer messages, dropping any beyond `INBOX_MAX`. The sender then times out as for a dead node."""
         self._waiting_inputs.extend(
-            [Heard(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
+            [MessageReceived(sender, message) for message in messages[: INBOX_MAX - len(self._waiting_inputs)]]
         )
         self.wake()
 
@@ -105,13 +116,13 @@ class LiveNode:
             self._datagrams.append(FromGossip(sender, message))
             self.wake()
 
-    def asked(self, session: ClientSession, id: int, request: Any) -> None:
+    def on_request(self, session: ClientSession, id: int, request: Any) -> None:
         self._token += 1
         self._clients[self._token] = session, id
-        self._waiting_inputs.append(Asked(self._token, request))
+        self._waiting_inputs.append(RequestReceived(self._token, request))
         self.wake()
 
-    def forget(self, session: ClientSession) -> None:
+    def drop_client(self, session: ClientSession) -> None:
         """Discard the pending responses of a disconnected client. Its requests still run."""
         self._clients = {token: entry for token, entry in self._clients.items() if entry[0] is not session}
 
@@ -136,7 +147,7 @@ class LiveNode:
     def _step(self) -> None:
         """Handle all queued input and due timers, then persist the resulting writes."""
         now = now_us()
-        if gap := self._freeze_watch.turn(now):
+        if gap := self._freeze_watch.tick(now):
             self._trace("froze", ms=gap // 1_000)
             self._handle(Froze(gap), now)
         inputs = self._waiting_inputs
@@ -162,11 +173,11 @@ class LiveNode:
             self._transport.flush()
         self._schedule_next_step()
 
-    def _handle(self, input: StoreNodeInput, now: Micros) -> None:
+    def _handle(self, input: RingStoreNodeInput, now: Micros) -> None:
         for effect in self._node.handle(input, now, wall_us()):
             self._perform(effect, now)
 
-    def _perform(self, effect: StoreNodeEffect, now: Micros) -> None:
+    def _perform(self, effect: RingStoreNodeEffect, now: Micros) -> None:
         match effect:
             case Send(to=to, message=message):
                 self._transport.send_peer(to, message, now)
@@ -174,7 +185,7 @@ class LiveNode:
                 self._transport.send_gossip(to, gossip, now)
             case Persist():
                 self._persists.append(effect)
-            case Answer(token=token, reply=reply):
+            case SendReply(token=token, reply=reply):
                 session, id = self._clients.pop(token, (None, 0))
                 if session is not None:
                     session.answer(ClientReply(id, reply))
@@ -210,7 +221,7 @@ class ClientSession:
 
     def bodies(self, bodies: list[bytes]) -> None:
         for message in REQUEST.decode_bodies(bodies):
-            self._node.asked(self, message.id, message.request)
+            self._node.on_request(self, message.id, message.request)
 
     def answer(self, reply: ClientReply) -> None:
         if not self._transport.is_closing():
@@ -224,4 +235,4 @@ class ClientSession:
             self._transport.resume_reading()
 
     def lost(self) -> None:
-        self._node.forget(self)
+        self._node.drop_client(self)

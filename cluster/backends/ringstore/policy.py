@@ -76,7 +76,7 @@ _TIMER_MAX_US: Final = 86_400 * SECOND
 _TIME_SUFFIX: Final = "_us"
 
 
-def policy_of(options: Mapping[str, Any], scale: float) -> Policy:
+def build_policy(options: Mapping[str, Any], scale: float) -> Policy:
     """Build the scaled policy from backend options.
 
     Raise `UsageError` for an unknown field, an invalid value, or more replicas than the `count` of nodes.

@@ -20,7 +20,7 @@ from cluster.backends.ringstore.protocol import (
     EXIT_NO_SEEDS,
     FROM_NODE,
     TO_NODE,
-    PlanInForce,
+    PlanApplied,
     SetPlan,
     SetPolicy,
     StoreSpec,
@@ -50,12 +50,12 @@ async def _run_node(spec: StoreSpec) -> None:
             if node is not None:
                 node.apply(plan)
         elif node is not None:
-            node.retune(message.policy)
+            node.update_policy(message.policy)
 
     control = CallbackConnection(TO_NODE, on_message, lambda connection: os._exit(0))
     await asyncio.get_running_loop().create_unix_connection(lambda: control, spec.control)
 
-    def send_to_runner(message: PlanInForce | Traced) -> None:
+    def send_to_runner(message: PlanApplied | Traced) -> None:
         control.send(FROM_NODE, message)
 
     rng = random.Random(f"{spec.seed}/{spec.node}/{spec.life}")  # reproducible; not used for secrets
@@ -66,7 +66,7 @@ async def _run_node(spec: StoreSpec) -> None:
         node = LiveNode(spec, rng, send_to_runner, _crash_with_error)
         await node.serve(tasks, plan)
         if spec.registry is not None:
-            tasks.create_task(follow_seed_registry(spec.registry, spec.node, spec.life, rng, node.named))
+            tasks.create_task(follow_seed_registry(spec.registry, spec.node, spec.life, rng, node.on_seed_discovered))
         seeds = await node.gave_up
         print(f"Unable to gossip with any seeds: [{', '.join(seeds)}]", file=sys.stderr)  # noqa: T201 - the node's log
         raise SystemExit(EXIT_NO_SEEDS)

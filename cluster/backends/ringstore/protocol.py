@@ -67,7 +67,7 @@ class ClientReply(msgspec.Struct, frozen=True, array_like=True, tag="a"):
 # ---- node and runner --------------------------------------------------------------------------------------------
 
 
-class PlanInForce(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
+class PlanApplied(msgspec.Struct, frozen=True, array_like=True, tag="plan"):
     """Confirms the fault plan version that is active at a node. The first one also signals that the node listens."""
 
     node: NodeId
@@ -94,5 +94,5 @@ class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="policy"):
 PEER: Codec[Message] = Codec(Message)
 REQUEST: Codec[ClientRequest] = Codec(ClientRequest)
 REPLY: Codec[ClientReply] = Codec(ClientReply)
-FROM_NODE: Codec[PlanInForce | Traced] = Codec(PlanInForce | Traced)
+FROM_NODE: Codec[PlanApplied | Traced] = Codec(PlanApplied | Traced)
 TO_NODE: Codec[SetPlan | SetPolicy] = Codec(SetPlan | SetPolicy)

@@ -15,15 +15,15 @@ from cluster.backends.etcd.lock import KvLock
 from cluster.backends.etcd.open_client import open_urls
 from cluster.backends.etcd.port import Refused
 from cluster.backends.ringstore.protocol import Registry
-from cluster.core.errors import EnvironmentFailed, Undecided
-from cluster.core.types import Dice, NodeId
+from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
+from cluster.core.types import NodeId, Rng
 
 _SEED = "seed"
 _POLLS_PER_TTL = 8
 
 
 async def follow_seed_registry(
-    registry: Registry, node: NodeId, life: int, dice: Dice, named: Callable[[NodeId], None]
+    registry: Registry, node: NodeId, life: int, dice: Rng, named: Callable[[NodeId], None]
 ) -> None:
     """Compete for the seed entry until cancelled, and call `named` with the seed whenever the entry changes."""
     me = f"{node}.{life}"
@@ -35,7 +35,7 @@ async def follow_seed_registry(
                 await open_urls(registry.urls, me, dice, timeout_ms=registry.entry_ms), registry.prefix
             )
             entry = await _renew_or_read_entry(lock, me, registry.entry_ms)
-        except (Refused, Undecided, EnvironmentFailed):
+        except (Refused, OutcomeUnknown, EnvironmentFailed):
             entry = known
         seed = entry.partition(".")[0]
         if entry not in ("", known) and (seed != node or entry == me):

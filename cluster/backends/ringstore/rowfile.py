@@ -45,7 +45,7 @@ class RowFile:
         self._connection.executescript(_SCHEMA)
 
     def rows(self) -> Iterable[tuple[str, Row]]:
-        return rows_in(self._connection)
+        return load_rows(self._connection)
 
     def hints(self) -> dict[int, Hint]:
         kept = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
@@ -86,7 +86,7 @@ class RowFile:
 def read_rows(path: Path) -> dict[str, Row]:
     """Return the rows in a node's database by key. The node does not have to be running."""
     with closing(sqlite3.connect(path)) as connection:
-        return dict(rows_in(connection))
+        return dict(load_rows(connection))
 
 
 def read_removals(path: Path) -> list[tuple[str, int, int]]:
@@ -97,7 +97,7 @@ def read_removals(path: Path) -> list[tuple[str, int, int]]:
         ]
 
 
-def rows_in(connection: sqlite3.Connection) -> Iterable[tuple[str, Row]]:
+def load_rows(connection: sqlite3.Connection) -> Iterable[tuple[str, Row]]:
     rows: dict[str, dict[str, Cell]] = {}
     for key, name, stamp, value, over in connection.execute("SELECT key, name, stamp, value, over FROM rows"):
         rows.setdefault(key, {})[name] = Cell(stamp, value, over)

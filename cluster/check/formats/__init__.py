@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 
 from cluster.check.formats import jepsen_edn, jepsen_log, jsonl
 from cluster.check.formats.edn import BLANK
-from cluster.check.formats.entry import REMARK, HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
 FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] = {
@@ -21,7 +21,7 @@ FORMATS: dict[str, Callable[[str, SkipReasons | None], Iterator[HistoryEntry]]] 
 }
 
 _COLOUR = re.compile(r"\x1b\[[\d;]*[mK]")
-_BLANKS_AND_REMARKS = re.compile(rf"(?:[{BLANK}]|{REMARK.pattern})*+")
+_BLANKS_AND_REMARKS = re.compile(rf"(?:[{BLANK}]|{COMMENT.pattern})*+")
 _JSON = re.compile(
     rf"""(?:\[[{BLANK}]*)?(?:\{{[{BLANK}]*(?:"[^"\\]*+(?:\\.[^"\\]*+)*+"[{BLANK}]*:|\w+:|\}}|['\u201c\u201d])|\])"""
 )
@@ -31,7 +31,7 @@ _LOG_PREFIX = re.compile(rf"""[^\x00-\x20\[({{#"'][^{{\n]*\{{[{BLANK}]*["':]""")
 _NAME_IN_BRACKETS = re.compile(rf"""\[[^\]{{}}"\s]+\][{BLANK}]*\{{[{BLANK}]*["':]""")
 
 
-def detected_format(text: str) -> str:
+def detect_format(text: str) -> str:
     """Return the name of the text's format ("jsonl" for empty text). Raise `Malformed`."""
     text = _uncoloured(text)
     start = _BLANKS_AND_REMARKS.match(text).end()  # type: ignore[union-attr]  # it matches everywhere
@@ -60,7 +60,7 @@ def entries(text: str, name: str = "", passed: SkipReasons | None = None) -> Ite
     `passed` counts skipped input by reason.
     """
     text = _uncoloured(text)
-    return FORMATS[name or detected_format(text)](text, SkipReasons() if passed is None else passed)
+    return FORMATS[name or detect_format(text)](text, SkipReasons() if passed is None else passed)
 
 
 def read(text: str, name: str = "", passed: SkipReasons | None = None) -> list[HistoryEntry]:

@@ -14,7 +14,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 
 from cluster.check.formats.entry import NEMESIS, HistoryEntry
-from cluster.check.formats.records import FIELDS, READS, Records
+from cluster.check.formats.records import FIELDS, READS, RecordParser
 from cluster.core.errors import UNDECODABLE
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX
 
@@ -34,7 +34,7 @@ _TYPES: dict[str, Any] = {
 }
 
 
-def pieces_of(text: str) -> list[str]:
+def split_chunks(text: str) -> list[str]:
     """Split the text into chunks at line ends, in reverse order, so that each can be popped and freed once parsed."""
     pieces = []
     at = 0
@@ -46,7 +46,7 @@ def pieces_of(text: str) -> list[str]:
     return pieces
 
 
-def alike(pieces: list[str], read: Records) -> Generator[HistoryEntry, None, tuple[int, int]]:
+def parse_uniform_prefix(pieces: list[str], read: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
     """Yield entries while the text is uniform, popping parsed chunks. Return the offset and line at which to resume."""
     at = 0
     line = 1
@@ -90,7 +90,7 @@ def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
     )
 
 
-def _entry(record: Any, line: int, read: Records) -> HistoryEntry | None:
+def _entry(record: Any, line: int, read: RecordParser) -> HistoryEntry | None:
     process = read.processes.get(record.process)
     f = read.fs.get(record.f)
     if process is None or process == NEMESIS or f is None or record.type is None:

@@ -63,7 +63,7 @@ class EdnSet(msgspec.Struct, frozen=True):
 # Whitespace includes commas and invisible characters: direction marks, joiners and the BOMs of concatenated files.
 BLANK = r"\s,\u00ad\u200b-\u200f\u2060\ufeff"
 # Characters that are invisible or look like a space. Joiners are excluded, because scripts and emoji need them.
-UNSEEN = re.compile(
+INVISIBLE_CHARS = re.compile(
     "[\x7f-\xa0\xad\u034f\u061c\u1680\u180e\u2000-\u200b\u200e\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff]"
 )
 _WORD = rf"""[^{BLANK};"()\[\]{{}}\\]"""
@@ -105,17 +105,17 @@ class _OpenBracket:
         self.items: list[Any] = []
 
 
-def values_in_text(text: str) -> Iterator[tuple[Any, int]]:
+def parse_values(text: str) -> Iterator[tuple[Any, int]]:
     """Yield each top-level value with its starting line. Raise `EdnError`."""
     return ((value, line) for value, line, _ in _top_level_values(text, inside=False))
 
 
-def items(text: str) -> Iterator[tuple[Any, int]]:
-    """Like `values_in_text`, but yield the items of a top-level vector or list individually."""
+def parse_items(text: str) -> Iterator[tuple[Any, int]]:
+    """Like `parse_values`, but yield the items of a top-level vector or list individually."""
     return ((value, line) for value, line, _ in _top_level_values(text, inside=True))
 
 
-def first_value_and_rest(text: str) -> tuple[Any, str]:
+def parse_first_value(text: str) -> tuple[Any, str]:
     """Return the first value and the remaining text. Raise `EdnError` if it is invalid or missing."""
     for value, _, end in _top_level_values(text, inside=False):
         return value, text[end:]
@@ -178,9 +178,9 @@ def _check_record_length(length: int, line: int) -> None:
         raise EdnError(line, RECORD_TOO_LONG)
 
 
-def only_value_in_text(text: str) -> Any:
+def parse_single_value(text: str) -> Any:
     """Parse text that contains exactly one value. Raise `EdnError`."""
-    found = list(values_in_text(text))
+    found = list(parse_values(text))
     if len(found) != 1:
         raise EdnError(1, f"expected one value, found {len(found)}")
     return found[0][0]
@@ -194,7 +194,7 @@ def _flat_map(text: str, line: int, known: dict[str, Any]) -> dict[str, Any]:
         if value[0] == '"':
             found[key] = value[1:-1]
         elif value[0] == "[":
-            found[key] = tuple(value for value, _ in values_in_text(value[1:-1]))
+            found[key] = tuple(value for value, _ in parse_values(value[1:-1]))
         elif value in known:
             found[key] = known[value]
         elif len(value) < 19 and value.isdecimal():
@@ -306,7 +306,7 @@ def _text_with_escapes(text: str) -> str:
     """Quote a string, escaping the characters that could make it look like a different string."""
     if not is_normalized("NFC", text):
         return json.dumps(text)
-    return UNSEEN.sub(lambda sign: f"\\u{ord(sign[0]):04x}", json.dumps(text, ensure_ascii=False))
+    return INVISIBLE_CHARS.sub(lambda sign: f"\\u{ord(sign[0]):04x}", json.dumps(text, ensure_ascii=False))
 
 
 def edn_text(value: Any) -> str:

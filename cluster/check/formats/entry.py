@@ -22,7 +22,7 @@ KINDS = ("invoke", "ok", "fail", "info")
 NEMESIS = "nemesis"
 _WHOLE_NUMBER_BOUND = 10**NUMBER_DIGITS_MAX
 # A comment line in a format that has no comment syntax of its own.
-REMARK = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
+COMMENT = re.compile(r"(?://|;|#(?=[\s!#]))[^\n]*")
 # Counts of skipped input, by reason (a plural noun phrase).
 SkipReasons = Counter[str]
 
@@ -72,7 +72,7 @@ def name_of(value: Any) -> str:
     return ""
 
 
-def kind_of(value: Any, line: int) -> str:
+def parse_kind(value: Any, line: int) -> str:
     """Parse a record type into one of `KINDS`, ignoring case. Raise `Malformed`."""
     name = name_of(value).strip(" :").lower()
     for kind in KINDS:
@@ -83,13 +83,13 @@ def kind_of(value: Any, line: int) -> str:
     )
 
 
-def process_of(value: Any, line: int) -> str:
+def parse_process(value: Any, line: int) -> str:
     """Parse a process ID, which is a number or a name, into a string. Raise `Malformed`."""
     name = name_of(value).strip(" :")
     if name:
         return NEMESIS if name.lower() == NEMESIS else name
     try:
-        number = whole_of(value, "process", line)
+        number = parse_integer(value, "process", line)
     except Malformed:
         number = None
     if number is None:
@@ -97,7 +97,7 @@ def process_of(value: Any, line: int) -> str:
     return str(number)
 
 
-def whole_of(value: Any, what: str, line: int, otherwise: str = "") -> int | None:
+def parse_integer(value: Any, what: str, line: int, otherwise: str = "") -> int | None:
     """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `otherwise` appended."""
     if value is None or (type(value) is int and abs(value) < _WHOLE_NUMBER_BOUND):
         return value

@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from cluster.check.formats.edn import BLANK, EdnError, Tagged, edn_text, items
+from cluster.check.formats.edn import BLANK, EdnError, Tagged, edn_text, parse_items
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
-from cluster.check.formats.records import Records
+from cluster.check.formats.records import RecordParser
 
 _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
@@ -20,13 +20,13 @@ _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records. Raise `Malformed`."""
     passed = SkipReasons() if passed is None else passed
-    read = Records(passed, resets=False)
+    read = RecordParser(passed, resets=False)
     if ";" in text and (comments := sum(1 for _ in _COMMENT.finditer(text))):
         passed["lines of comment"] += comments
     if "#_" in text:
         passed["values behind #_"] += text.count("#_")
     try:
-        for item, line in items(text):
+        for item, line in parse_items(text):
             entry = read.entry(_map(item, line), line)
             if entry is not None:
                 yield entry

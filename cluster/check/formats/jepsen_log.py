@@ -21,19 +21,19 @@ from collections.abc import Iterator
 from sys import intern
 from typing import Any
 
-from cluster.check.formats.edn import BLANK, EdnError, Keyword, first_value_and_rest
+from cluster.check.formats.edn import BLANK, EdnError, Keyword, parse_first_value
 from cluster.check.formats.entry import (
+    COMMENT,
     KINDS,
     NEMESIS,
-    REMARK,
     HistoryEntry,
     Malformed,
     MissingValue,
     SkipReasons,
-    kind_of,
-    process_of,
+    parse_kind,
+    parse_process,
 )
-from cluster.text.plaintext import undecodable_byte_in
+from cluster.text.plaintext import describe_undecodable_byte
 
 _KIND = r":?(?:invoke|ok|fail|info)"
 _NAME = rf"""[^{BLANK}:;"()\[\]{{}}][^{BLANK};"()\[\]{{}}]*"""
@@ -105,7 +105,7 @@ def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
         found = OPERATION.fullmatch(line, logger.end()) if logger else None
         if found is not None:
             begun = True
-            yield process_of(_word(found["process"]), number), found, number
+            yield parse_process(_word(found["process"]), number), found, number
         elif logger and (_OPERATION_TYPE.search(line, logger.end()) or _BEGUN.match(line, logger.end())):
             raise Malformed(number, f"expected process, :type, :f and value, not {line[logger.end() :].strip()[:40]!r}")
         elif not logger and _OPERATION_OF_UNKNOWN_LOGGER.search(line):
@@ -129,10 +129,10 @@ def _listed_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
             in_error_text = (
                 _word(found["kind"]).lower() in ("fail", "info") and line.strip().count("\t") > _TABS_BEFORE_ERROR
             )
-            yield process_of(_word(found["process"]), number), found, number
+            yield parse_process(_word(found["process"]), number), found, number
         elif in_error_text and not _OPERATION_TYPE.search(line):
             passed["lines of errors"] += 1
-        elif REMARK.match(line.strip()):
+        elif COMMENT.match(line.strip()):
             passed["lines of comment"] += 1
         elif position == 0 and _names_columns(line):
             passed["lines of column names"] += 1
@@ -152,9 +152,9 @@ def _word(column: str) -> str:
 
 def _entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
     rest = columns["rest"]
-    if wrong := undecodable_byte_in(columns[0].removesuffix(rest)):
+    if wrong := describe_undecodable_byte(columns[0].removesuffix(rest)):
         raise Malformed(line, wrong)
-    kind = kind_of(_word(columns["kind"]), line)
+    kind = parse_kind(_word(columns["kind"]), line)
     f = _word(columns["f"]).lower()
     value, error = _value(rest, kind, line)
     if isinstance(value, Keyword) and kind in ("fail", "info") and not error:
@@ -167,10 +167,10 @@ def _value(rest: str, kind: str, line: int) -> tuple[Any, str]:
     if not rest.strip():
         return MissingValue("") if kind == "ok" else None, ""
     try:
-        value, after = first_value_and_rest(rest)
+        value, after = parse_first_value(rest)
     except EdnError as refused:
-        raise Malformed(line, undecodable_byte_in(rest) or refused.reason) from None
-    if wrong := undecodable_byte_in(rest.removesuffix(after)):
+        raise Malformed(line, describe_undecodable_byte(rest) or refused.reason) from None
+    if wrong := describe_undecodable_byte(rest.removesuffix(after)):
         raise Malformed(line, wrong)
     error = after.strip().removeprefix(":")
     if error and (kind == "invoke" or (kind == "ok" and after[0] != "\t")):

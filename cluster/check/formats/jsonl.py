@@ -14,13 +14,13 @@ from typing import Any
 
 import msgspec
 
-from cluster.check.formats.alike import alike, pieces_of
+from cluster.check.formats.alike import parse_uniform_prefix, split_chunks
 from cluster.check.formats.edn import BLANK, DEPTH_MAX, NUMBER_TOO_LONG, RECORD_TOO_LONG, edn_text
-from cluster.check.formats.entry import REMARK, HistoryEntry, Malformed, SkipReasons
-from cluster.check.formats.records import Records
+from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
+from cluster.check.formats.records import RecordParser
 from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.control import HistoryLine
-from cluster.telemetry.history_json import record
+from cluster.telemetry.history_json import to_json_record
 from cluster.text.input_limits import HISTORY_RECORD_CHARS_MAX, HISTORY_VALUE_DIGITS_MAX
 
 _LISTS_AND_FLOATS: frozenset[type] = frozenset((list, dict, float))
@@ -33,10 +33,10 @@ _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Yield the client records and resets. Raise `Malformed`."""
     passed = SkipReasons() if passed is None else passed
-    read = Records(passed, resets=True)
-    pieces = pieces_of(text)
+    read = RecordParser(passed, resets=True)
+    pieces = split_chunks(text)
     del text  # otherwise a long history stays in memory both as text and as entries
-    at, line = yield from alike(pieces, read)
+    at, line = yield from parse_uniform_prefix(pieces, read)
     pieces.reverse()
     yield from _entries_of_records(_values("".join(pieces), passed, at, line), read)
 
@@ -44,12 +44,15 @@ def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEnt
 def entries_of_recording(lines: Iterable[HistoryLine], passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
     return _entries_of_records(
-        ((_plain_fields(record(line), number, _LISTS_AND_FLOATS), number) for number, line in enumerate(lines, 1)),
-        Records(SkipReasons() if passed is None else passed, resets=True),
+        (
+            (_plain_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
+            for number, line in enumerate(lines, 1)
+        ),
+        RecordParser(SkipReasons() if passed is None else passed, resets=True),
     )
 
 
-def _entries_of_records(records: Iterable[tuple[Any, int]], read: Records) -> Iterator[HistoryEntry]:
+def _entries_of_records(records: Iterable[tuple[Any, int]], read: RecordParser) -> Iterator[HistoryEntry]:
     """Convert decoded records, whose values already use the types of `edn`, to entries."""
     for found, line in records:
         if not isinstance(found, dict):
@@ -184,7 +187,7 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
         if at == len(text):
             break
         if text[at] != "{":
-            remark = REMARK.match(text, at)
+            remark = COMMENT.match(text, at)
             if remark:
                 at = remark.end()
                 passed["lines of comment"] += 1

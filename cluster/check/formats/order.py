@@ -13,7 +13,7 @@ from operator import attrgetter
 from cluster.check.formats.entry import HistoryEntry, Malformed
 
 
-def sorted_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
+def sort_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     """Sort the list in place and return it. Raise `Malformed` for a duplicate index or a missing sort field."""
     if _all_have("index", entries):
         entries.sort(key=attrgetter("index"))
@@ -34,7 +34,7 @@ def sorted_entries(entries: list[HistoryEntry]) -> list[HistoryEntry]:
     return entries
 
 
-def follows_plainly(before: HistoryEntry, entry: HistoryEntry) -> bool:
+def is_in_order(before: HistoryEntry, entry: HistoryEntry) -> bool:
     """Return whether two adjacent entries are strictly in order, so that no sorting is needed."""
     if entry.index is not None and before.index is not None:
         return before.index < entry.index

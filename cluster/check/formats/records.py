@@ -25,10 +25,10 @@ from cluster.check.formats.entry import (
     Malformed,
     MissingValue,
     SkipReasons,
-    kind_of,
     name_of,
-    process_of,
-    whole_of,
+    parse_integer,
+    parse_kind,
+    parse_process,
 )
 from cluster.text.input_limits import HISTORY_PREAMBLE_RECORDS_MAX
 
@@ -41,7 +41,7 @@ _CLOCKS = frozenset(("timestamp", "ts", "at", "when", "clock", "date", "datetime
 _UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted individually
 
 
-class Records:
+class RecordParser:
     """Parses the records of one history.
 
     Skipped input is counted in `passed`. With `resets`, a nemesis `reset` empties the store, as in faultline's
@@ -123,8 +123,10 @@ class Records:
             f=self.fs.get(spelling) or self._f(spelling, line, unknown),
             value=intern(value) if type(value) is str else value,
             key=intern(key) if type(key) is str else key,
-            index=index if index is None else whole_of(index, "index", line),
-            time_ns=time_ns if time_ns is None else whole_of(time_ns, "time (in nanoseconds)", line, _WITHOUT_TIMES),
+            index=index if index is None else parse_integer(index, "index", line),
+            time_ns=time_ns
+            if time_ns is None
+            else parse_integer(time_ns, "time (in nanoseconds)", line, _WITHOUT_TIMES),
             node=intern(name_of(node)) if node else "",
             error="" if error is None else intern(name_of(error) or edn_text(error)),
         )
@@ -138,7 +140,7 @@ class Records:
         self._valueless_read_line = self._valueless_read_line or line
 
     def _process(self, process: Any, line: int) -> str:
-        name = intern(process_of(process, line))
+        name = intern(parse_process(process, line))
         if type(process) in (int, str):
             self.processes[process] = name
         return name
@@ -146,7 +148,7 @@ class Records:
     def _kind(self, spelling: str, line: int, unknown: list[str]) -> str:
         if not spelling.strip(" :"):
             raise Malformed(line, f"record has no `type` (invoke, ok, fail or info).{_other_fields_hint(unknown)}")
-        kind = self._kinds[spelling] = kind_of(spelling, line)
+        kind = self._kinds[spelling] = parse_kind(spelling, line)
         return kind
 
     def _f(self, spelling: str, line: int, unknown: list[str]) -> str:
@@ -187,8 +189,8 @@ class Records:
 
     def _reset_by_nemesis(self, found: dict[str, Any], line: int) -> HistoryEntry | None:
         if self._resets and found.get("f") == "reset" and found.get("value") is None:
-            time_ns = whole_of(found.get("time"), "time", line)
-            index = whole_of(found.get("index"), "index", line)
+            time_ns = parse_integer(found.get("time"), "time", line)
+            index = parse_integer(found.get("index"), "index", line)
             self._has_operation = True
             return HistoryEntry(line=line, kind="info", process=None, f="reset", time_ns=time_ns, index=index)
         self._passed["records of the nemesis"] += 1

@@ -7,22 +7,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.check.invariants.commit_never_falls import CommitNeverFalls
-from cluster.check.invariants.committed_entries_stay import CommittedEntriesStay
+from cluster.check.invariants.commit_never_falls import MonotonicCommit
+from cluster.check.invariants.committed_entries_stay import CommitDurability
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.invariants.leader_append_only import LeaderAppendOnly
 from cluster.check.invariants.leader_completeness import LeaderCompleteness
-from cluster.check.invariants.leaders_are_heard import LeadersAreHeard
+from cluster.check.invariants.leaders_are_heard import CheckQuorum
 from cluster.check.invariants.log_matching import LogMatching
 from cluster.check.invariants.log_order import LogOrder
 from cluster.check.invariants.monitor import Handler, Monitor
-from cluster.check.invariants.quorums_overlap import QuorumsOverlap
-from cluster.check.invariants.reads_are_fresh import ReadsAreFresh
+from cluster.check.invariants.quorums_overlap import QuorumOverlap
+from cluster.check.invariants.reads_are_fresh import NoStaleReads
 from cluster.check.invariants.state_machine_safety import StateMachineSafety
-from cluster.check.invariants.term_never_falls import TermNeverFalls
-from cluster.check.invariants.terms_begin_with_leave import TermsBeginWithLeave
+from cluster.check.invariants.term_never_falls import MonotonicTerm
+from cluster.check.invariants.terms_begin_with_leave import PreVoteQuorum
 from cluster.check.invariants.vote_once import VoteOnce
-from cluster.check.violation import Light, Violation
+from cluster.check.violation import CheckStatus, Violation
 from cluster.core.types import Role
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, NodeState, TelemetryLost
@@ -33,15 +33,15 @@ MONITORS: tuple[type[Monitor], ...] = (
     LogMatching,
     LeaderCompleteness,
     StateMachineSafety,
-    CommittedEntriesStay,
+    CommitDurability,
     VoteOnce,
-    TermNeverFalls,
-    CommitNeverFalls,
+    MonotonicTerm,
+    MonotonicCommit,
     LogOrder,
-    ReadsAreFresh,
-    LeadersAreHeard,
-    TermsBeginWithLeave,
-    QuorumsOverlap,
+    NoStaleReads,
+    CheckQuorum,
+    PreVoteQuorum,
+    QuorumOverlap,
 )
 
 
@@ -77,6 +77,6 @@ class Monitors:
         """Return the handlers of an event type, so that a hot loop can skip the lookup in `feed`."""
         return tuple(self._handlers.get(event_type, ()))
 
-    def lights(self) -> dict[str, Light]:
+    def statuses(self) -> dict[str, CheckStatus]:
         """Return the status of each monitor by name, in a fixed order."""
-        return {monitor.name: monitor.light() for monitor in self.monitors}
+        return {monitor.name: monitor.status() for monitor in self.monitors}

@@ -13,7 +13,7 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import LeaderCommit, NodeState
 
 
-class CommitNeverFalls(Monitor):
+class MonotonicCommit(Monitor):
     name = "commit never falls"
     needs_every_event = False
 

@@ -28,7 +28,7 @@ from cluster.telemetry.events import (
 MARKS_MAX = 16_384
 
 
-class CommittedEntriesStay(Monitor):
+class CommitDurability(Monitor):
     name = "committed entries stay"
 
     def __init__(self) -> None:

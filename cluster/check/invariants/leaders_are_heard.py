@@ -16,7 +16,7 @@ from cluster.telemetry.events import LabOpened, NodeState
 STEP_DOWN_TIMEOUTS = 4
 
 
-class LeadersAreHeard(Monitor):
+class CheckQuorum(Monitor):
     name = "leaders are heard"
     needs_every_event = False
     reads_only_leaders = True

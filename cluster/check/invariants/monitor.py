@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, TypeVar
 
-from cluster.check.violation import OK, UNKNOWN, VIOLATED, Light, Observation, Violation
+from cluster.check.violation import OK, UNKNOWN, VIOLATED, CheckStatus, Observation, Violation
 from cluster.core.types import SECOND, Micros
 from cluster.telemetry.events import TelemetryLost, TermRun
 from cluster.telemetry.violations import ViolationDetail
@@ -45,8 +45,8 @@ class Monitor:
         """Return the handler for each event type that this monitor checks."""
         raise NotImplementedError
 
-    def light(self) -> Light:
-        return Light(self._state, self.checked, self._evidence, self._detail)
+    def status(self) -> CheckStatus:
+        return CheckStatus(self._state, self.checked, self._evidence, self._detail)
 
     def on_telemetry_lost(self, lost: TelemetryLost) -> None:
         """Mark the status unknown if the monitor depends on the lost events."""

@@ -15,7 +15,7 @@ from cluster.core.types import NodeId
 from cluster.telemetry.events import GroupChanged
 
 
-class QuorumsOverlap(Monitor):
+class QuorumOverlap(Monitor):
     name = "quorums overlap"
 
     def __init__(self) -> None:
@@ -32,7 +32,7 @@ class QuorumsOverlap(Monitor):
         forget_oldest(self._groups, NODES_KEPT_MAX)
         if known is None or known.term != event.term or known.index >= event.index:
             return None
-        if not overlap(known.membership, event.membership):
+        if not quorums_intersect(known.membership, event.membership):
             return self._violation_of_overlap(event, known, "although their quorums need not overlap")
         if not known.committed:
             return self._violation_of_overlap(event, known, "before the previous change is committed")
@@ -51,7 +51,7 @@ class QuorumsOverlap(Monitor):
         )
 
 
-def overlap(one: Membership, other: Membership) -> bool:
+def quorums_intersect(one: Membership, other: Membership) -> bool:
     """Return whether all quorums of `one` and `other` intersect. For a joint configuration, one half is enough."""
     return any(
         _must_majorities_meet(set(half), set(half_of_other)) for half in one.halves for half_of_other in other.halves

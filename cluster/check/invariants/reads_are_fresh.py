@@ -41,7 +41,7 @@ class _Key:
         self.newest: _Write | None = None
 
 
-class ReadsAreFresh(Monitor):
+class NoStaleReads(Monitor):
     name = "reads are fresh"
     needs_every_event = False  # it reads only client histories
 

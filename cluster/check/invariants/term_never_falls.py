@@ -14,7 +14,7 @@ from cluster.core.types import Micros, NodeId, Role
 from cluster.telemetry.events import FaultBegan, NodeReady, NodeState, RoleTaken
 
 
-class TermNeverFalls(Monitor):
+class MonotonicTerm(Monitor):
     name = "term never falls"
     needs_every_event = False
 

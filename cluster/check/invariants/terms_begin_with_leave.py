@@ -22,7 +22,7 @@ from cluster.telemetry.events import GroupChanged, LabOpened, NodeState, Process
 UNREPORTED_US: Micros = SECOND
 
 
-class TermsBeginWithLeave(Monitor):
+class PreVoteQuorum(Monitor):
     name = "terms begin with leave"
 
     def __init__(self) -> None:

@@ -5,7 +5,7 @@ Invariant: the parser accepts only the verbs listed here, and each verb's exampl
 
 from __future__ import annotations
 
-from cluster.commands.spelling import with_keyboard_signs
+from cluster.commands.spelling import normalize_characters
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import (
     data,
@@ -46,7 +46,7 @@ _PREFIXES = ("at", "before", "every", "for")
 
 def verb_at(line: str) -> Verb | None:
     """Return the verb that a line starts with, under any of its spellings and in any letter case."""
-    words = with_keyboard_signs(line).lower().split(maxsplit=1)
+    words = normalize_characters(line).lower().split(maxsplit=1)
     return BY_SPELLING.get(words[0].strip("\"'")) if words else None
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
-from cluster.commands.quantities import read_pace
+from cluster.commands.quantities import read_ops_rate
 from cluster.commands.verb import Verb
-from cluster.commands.words import ParseError, Word, missing, wrong
+from cluster.commands.words import ParseError, Word, incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.kv.ops import MODES as READ_MODES
 from cluster.core.types import KEY_BYTES_MAX, VALUE_BYTES_MAX
@@ -45,7 +45,7 @@ def _put(line: Line) -> Put:
     key = _key(line)
     value = line.remainder()
     if not value:
-        raise missing(line.text, "a value")
+        raise incomplete_command(line.text, "a value")
     if len(value.encode()) > VALUE_BYTES_MAX:
         raise UsageError(f"value too long (maximum {VALUE_BYTES_MAX} bytes)")
     return Put(key, value)
@@ -64,7 +64,7 @@ def _get(line: Line) -> Get:
         return Get(key)
     word = line.take("a mode")
     if word.key not in READ_MODES:
-        raise wrong(word, "linearizable, lease or serializable", READ_MODES)
+        raise invalid_word(word, "linearizable, lease or serializable", READ_MODES)
     return line.end_with(Get(key, word.key))
 
 
@@ -74,9 +74,9 @@ def _workload(line: Line) -> Workload:
         return line.end_with(Workload(None if word.key == "on" else 0))
     if line.words and line.words[0].key in ("ops", "ops/s", "/s", "operations/s"):
         word = Word(f"{word.text} {line.words.pop(0).text}", word.column)
-    rate = read_pace(word.text)
+    rate = read_ops_rate(word.text)
     if rate is None or rate > _RATE_MAX or rate != int(rate):
-        raise wrong(word, f"on, off or a rate of at most {_RATE_MAX} operations per second", ("on", "off"))
+        raise invalid_word(word, f"on, off or a rate of at most {_RATE_MAX} operations per second", ("on", "off"))
     return line.end_with(Workload(int(rate)))
 
 

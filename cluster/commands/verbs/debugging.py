@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
 from cluster.commands.verb import Verb
-from cluster.commands.words import wrong
+from cluster.commands.words import invalid_word
 
 
 class Messages(BaseCommand, frozen=True):
@@ -20,7 +20,7 @@ class Messages(BaseCommand, frozen=True):
 def _messages(line: Line) -> Messages:
     word = line.take("'on' or 'off'")
     if word.key not in ("on", "off"):
-        raise wrong(word, "'on' or 'off'")
+        raise invalid_word(word, "'on' or 'off'")
     return line.end_with(Messages(word.key == "on"))
 
 

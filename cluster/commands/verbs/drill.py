@@ -6,20 +6,20 @@ from typing import Self
 
 import msgspec
 
-from cluster.commands.command import BaseCommand, could_mean_something
-from cluster.commands.line_reader import Line, begins_targets, duration_in, targets_in
+from cluster.commands.command import BaseCommand, check_resolvable
+from cluster.commands.line_reader import Line, parse_duration_word, starts_with_target, take_targets
 from cluster.commands.quantities import write_duration
 from cluster.commands.roster import Roster, resolve
-from cluster.commands.targets import Targets, joined_with_commas
+from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import Verb
-from cluster.commands.words import ParseError, missing, wrong
+from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import MS, Micros
 
-EXPECTED = ("leader", "writes")  # conditions on the whole cluster
-EXPECTED_OF_NODES = ("up", "paused", "down", "suspected", "leader", "voter")
+CLUSTER_CONDITIONS = ("leader", "writes")  # conditions on the whole cluster
+NODE_STATES = ("up", "paused", "down", "suspected", "leader", "voter")
 
 # With a shorter interval, the lab would do nothing else.
-EVERY_LEAST_US: Micros = 100 * MS
+INTERVAL_MIN_US: Micros = 100 * MS
 _DURATION_WORDS = ("within", "in", "for")
 # Common synonyms of the node states.
 _STATE_SYNONYMS = {"convicted": "suspected", "dead": "down", "crashed": "down", "alive": "up", "running": "up"}
@@ -43,7 +43,7 @@ class Every(BaseCommand, frozen=True, kw_only=True):
         return self.command.expressions()
 
     def resolved(self, roster: Roster) -> Self:
-        could_mean_something(self.command, roster.nodes)
+        check_resolvable(self.command, roster.nodes)
         return self
 
 
@@ -63,13 +63,13 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         length = f"within {write_duration(self.within_us)}" if self.within_us else f"for {write_duration(self.for_us)}"
-        return f"expect {self.wanted} {length}"
+        return f"expect {self.condition_text} {length}"
 
     @property
-    def wanted(self) -> str:
+    def condition_text(self) -> str:
         """The condition without its duration, such as `no leader` or `n3 not up`."""
         if self.targets:
-            return f"{joined_with_commas(self.targets)} {'not ' if self.absent else ''}{self.what}"
+            return f"{format_targets(self.targets)} {'not ' if self.absent else ''}{self.what}"
         return f"{'no ' if self.absent else ''}{self.what}"
 
     def expressions(self) -> tuple[Targets, ...]:
@@ -87,15 +87,15 @@ class Expect(BaseCommand, frozen=True, kw_only=True):
 def _every(line: Line) -> Every:
     """Parse `5s [for 1min] COMMAND`. The nested command is padded so that its errors have the right column."""
     interval = line.take("an interval such as 5s")
-    every_us = duration_in(interval, "an interval such as 5s")
-    if every_us < EVERY_LEAST_US:
-        raise wrong(interval, "allowed: the minimum interval is 100ms")
+    every_us = parse_duration_word(interval, "an interval such as 5s")
+    if every_us < INTERVAL_MIN_US:
+        raise invalid_word(interval, "allowed: the minimum interval is 100ms")
     for_us = 0
     if line.words and line.words[0].key == "for":
         line.words.pop(0)
-        for_us = duration_in(line.take("a duration such as 1min"), "a duration such as 1min")
+        for_us = parse_duration_word(line.take("a duration such as 1min"), "a duration such as 1min")
     if not line.words:
-        raise missing(line.text, "the command to repeat, such as 'pause any 1s'")
+        raise incomplete_command(line.text, "the command to repeat, such as 'pause any 1s'")
     if line.words[0].key == "at":
         raise ParseError(line.words[0].column, "the time goes first: 'at 3 every 5s pause any 1s'")
     column = line.words[0].column
@@ -112,12 +112,16 @@ def _expect(line: Line) -> Expect:
         line.words.pop(0)
     first = line.take("leader, writes, or a node and its state")
     alone = not line.words or line.words[0].key in _DURATION_WORDS
-    if first.key in EXPECTED and (absent or alone):
+    if first.key in CLUSTER_CONDITIONS and (absent or alone):
         what = first.key
         targets = Targets()
-    elif absent or not begins_targets(line, first):
-        expected = " or ".join(EXPECTED) if absent else "leader, writes, or a node and its state"
-        raise wrong(first, expected, EXPECTED if absent else (*EXPECTED, *line.dialect.suggestions_for(first.text)))
+    elif absent or not starts_with_target(line, first):
+        expected = " or ".join(CLUSTER_CONDITIONS) if absent else "leader, writes, or a node and its state"
+        raise invalid_word(
+            first,
+            expected,
+            CLUSTER_CONDITIONS if absent else (*CLUSTER_CONDITIONS, *line.dialect.suggestions_for(first.text)),
+        )
     else:
         line.words.insert(0, first)
         what, targets, absent = _parse_node_state(line)
@@ -128,27 +132,31 @@ def _expect(line: Line) -> Expect:
 
 def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
     """Parse `TARGETS [not] STATE` into (state, targets, negated). In `n1 leader`, the last word is the state."""
-    expected = f"a state: {', '.join(EXPECTED_OF_NODES)}"
+    expected = f"a state: {', '.join(NODE_STATES)}"
     ends = next((place for place, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words))
     if ends < 2:
-        raise wrong(line.words[ends], expected) if ends < len(line.words) else missing(line.text, expected)
+        raise (
+            invalid_word(line.words[ends], expected)
+            if ends < len(line.words)
+            else incomplete_command(line.text, expected)
+        )
     state = line.words.pop(ends - 1)
     if state.key == "not":
-        raise missing(line.text, expected)
+        raise incomplete_command(line.text, expected)
     what = _STATE_SYNONYMS.get(state.key, state.key)
-    if what not in EXPECTED_OF_NODES:
-        raise wrong(state, expected, EXPECTED_OF_NODES)
+    if what not in NODE_STATES:
+        raise invalid_word(state, expected, NODE_STATES)
     absent = ends > 2 and line.words[ends - 2].key == "not"
     if absent:
         line.words.pop(ends - 2)
-    return what, targets_in(line), absent
+    return what, take_targets(line), absent
 
 
 def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:
     word = line.take("'within 2s' or 'for 5s'")
     if word.key not in _DURATION_WORDS:
-        raise wrong(word, "'within 2s' or 'for 5s'")
-    length = duration_in(line.take("a duration such as 2s"), "a duration such as 2s")
+        raise invalid_word(word, "'within 2s' or 'for 5s'")
+    length = parse_duration_word(line.take("a duration such as 2s"), "a duration such as 2s")
     return (0, length) if word.key == "for" else (length, 0)
 
 
@@ -170,7 +178,7 @@ VERBS = (
         group="script",
         danger="none",
         example="expect leader within 2s",
-        words=("no", *EXPECTED, "T", "not", *EXPECTED_OF_NODES, "within", "for"),
+        words=("no", *CLUSTER_CONDITIONS, "T", "not", *NODE_STATES, "within", "for"),
         help="Fail the run unless the condition becomes true (within) or stays true (for).",
     ),
 )

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from cluster.commands.command import BaseCommand, NodeCommand
-from cluster.commands.line_reader import Line, atoms_in, targets_in
-from cluster.commands.targets import Targets, joined_with_commas
+from cluster.commands.line_reader import Line, parse_target_list, take_targets
+from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import Verb
-from cluster.commands.words import missing, wrong
+from cluster.commands.words import incomplete_command, invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, is_node_id
 
@@ -15,7 +15,7 @@ _RUMOUR_CHARS_MAX = 200
 
 class Transfer(NodeCommand, frozen=True):
     def canonical(self) -> str:
-        return f"transfer {self.whom}"
+        return f"transfer {self.targets_text}"
 
 
 class Add(BaseCommand, frozen=True):
@@ -25,14 +25,14 @@ class Add(BaseCommand, frozen=True):
     learner: bool = False
 
     def canonical(self) -> str:
-        return f"add {joined_with_commas(self.nodes)}" + (" learner" if self.learner else "")
+        return f"add {format_targets(self.nodes)}" + (" learner" if self.learner else "")
 
 
 class Remove(NodeCommand, frozen=True):
     """Removes nodes from the cluster membership. Their processes keep running."""
 
     def canonical(self) -> str:
-        return f"remove {self.whom}"
+        return f"remove {self.targets_text}"
 
 
 class Replace(NodeCommand, frozen=True):
@@ -41,7 +41,7 @@ class Replace(NodeCommand, frozen=True):
     node: str
 
     def canonical(self) -> str:
-        return f"replace {self.whom} {self.node}"
+        return f"replace {self.targets_text} {self.node}"
 
 
 class Rumour(BaseCommand, frozen=True):
@@ -52,7 +52,7 @@ class Rumour(BaseCommand, frozen=True):
 
 
 def _transfer(line: Line) -> Transfer:
-    return line.end_with(Transfer(targets_in(line)))
+    return line.end_with(Transfer(take_targets(line)))
 
 
 def _add(line: Line) -> Add:
@@ -60,7 +60,7 @@ def _add(line: Line) -> Add:
     while line.words and not (nodes and line.words[0].key == "learner"):
         nodes += [node for node in _nodes(line) if node not in nodes]
     if not nodes:
-        raise missing(line.text, "a node such as n6")
+        raise incomplete_command(line.text, "a node such as n6")
     learner = bool(line.words) and line.words.pop(0).key == "learner"
     return line.end_with(Add(tuple(nodes), learner))
 
@@ -71,18 +71,18 @@ def _nodes(line: Line) -> list[str]:
     nodes = [node.strip() for node in word.key.split(",")]
     for node in nodes:
         if not is_node_id(node):
-            raise wrong(word, "a node such as n6")
+            raise invalid_word(word, "a node such as n6")
         if int(node[1:]) > NODES_MAX:
-            raise wrong(word, f"allowed: a lab has at most {NODES_MAX} nodes")
+            raise invalid_word(word, f"allowed: a lab has at most {NODES_MAX} nodes")
     return nodes
 
 
 def _remove(line: Line) -> Remove:
-    return line.end_with(Remove(targets_in(line)))
+    return line.end_with(Remove(take_targets(line)))
 
 
 def _replace(line: Line) -> Replace:
-    old = atoms_in(line, line.take(line.dialect.one))
+    old = parse_target_list(line, line.take(line.dialect.one))
     if line.words and line.words[0].key in ("with", "by"):
         line.words.pop(0)
     new = _nodes(line)

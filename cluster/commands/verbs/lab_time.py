@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.line_reader import Line, targets_in
+from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.quantities import read_number
 from cluster.commands.verb import Verb
 from cluster.commands.verbs.processes import Resume
-from cluster.commands.words import ParseError, wrong
+from cluster.commands.words import ParseError, invalid_word
 from cluster.core.errors import UsageError
 
 # The speeds of lab time, fastest first. Any slower, and an election would take half a minute.
@@ -79,12 +79,12 @@ def _pace(line: Line) -> Pace | PaceStep:
     if pace is not None and pace > 1:
         raise ParseError(word.column, "the fastest pace is 1 (real time); use --profile for shorter timers")
     if pace is None or pace not in PACES.values():
-        raise wrong(word, expected)
+        raise invalid_word(word, expected)
     return line.end_with(Pace(pace))
 
 
 def _resume(line: Line) -> Thaw | Resume:
-    return line.end_with(Resume(targets_in(line))) if line.words else Thaw()
+    return line.end_with(Resume(take_targets(line))) if line.words else Thaw()
 
 
 def _run_to(line: Line) -> RunTo:
@@ -92,7 +92,7 @@ def _run_to(line: Line) -> RunTo:
     if word.key == "role":
         word = line.take("'leader'")
     if word.key != "leader":
-        raise wrong(word, "'role leader'")
+        raise invalid_word(word, "'role leader'")
     return line.end_with(RunTo("role leader"))
 
 

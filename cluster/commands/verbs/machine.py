@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from cluster.commands.command import NodeCommand, for_text
-from cluster.commands.line_reader import Line, duration_in, targets_in, wrong_amount
+from cluster.commands.command import NodeCommand, duration_suffix
+from cluster.commands.line_reader import Line, invalid_quantity, parse_duration_word, take_targets
 from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
 from cluster.commands.verb import Verb
-from cluster.commands.words import wrong
+from cluster.commands.words import invalid_word
 from cluster.core.types import SECOND, Micros, NodeId
 
 DISK_MODES = ("slow", "hang", "fail")
@@ -19,7 +19,7 @@ class Skew(NodeCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         sign = "+" if self.skew_us > 0 else ""
-        return f"skew {self.whom} {sign}{write_duration(self.skew_us)}{for_text(self.for_us)}"
+        return f"skew {self.targets_text} {sign}{write_duration(self.skew_us)}{duration_suffix(self.for_us)}"
 
 
 class Drift(NodeCommand, frozen=True, kw_only=True):
@@ -27,7 +27,7 @@ class Drift(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"drift {self.whom} {write_number(self.factor)}{for_text(self.for_us)}"
+        return f"drift {self.targets_text} {write_number(self.factor)}{duration_suffix(self.for_us)}"
 
 
 class Disk(NodeCommand, frozen=True, kw_only=True):
@@ -39,36 +39,38 @@ class Disk(NodeCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         delay = f" {write_duration(self.delay_us)}" if self.delay_us else ""
-        return f"disk {self.whom} {self.mode}{delay}{for_text(self.for_us)}"
+        return f"disk {self.targets_text} {self.mode}{delay}{duration_suffix(self.for_us)}"
 
     def diskless(self) -> tuple[NodeId, ...]:
         return self.targets if self.mode in ("hang", "fail") else ()
 
 
 def _skew(line: Line) -> Skew:
-    targets = targets_in(line)
+    targets = take_targets(line)
     word = line.take("a signed duration such as +500ms")
     skew = read_duration(word.text)
     if not skew or abs(skew) > _SKEW_MAX_US:
-        raise wrong_amount(word, "a signed duration such as +500ms (at most 1h)", "ms", "s")
+        raise invalid_quantity(word, "a signed duration such as +500ms (at most 1h)", "ms", "s")
     return line.end_with(Skew(targets=targets, skew_us=skew, for_us=line.for_us))
 
 
 def _drift(line: Line) -> Drift:
-    targets = targets_in(line)
+    targets = take_targets(line)
     word = line.take("a factor such as 1.02")
     factor = read_number(word.text)
     if factor is None or not 0.1 <= factor <= 10:
-        raise wrong(word, "a factor between 0.1 and 10, such as 1.02")
+        raise invalid_word(word, "a factor between 0.1 and 10, such as 1.02")
     return line.end_with(Drift(targets=targets, factor=factor, for_us=line.for_us))
 
 
 def _disk(line: Line) -> Disk:
-    targets = targets_in(line)
+    targets = take_targets(line)
     word = line.take("slow, hang or fail")
     if word.key not in DISK_MODES:
-        raise wrong(word, "slow, hang or fail", DISK_MODES)
-    delay_us = duration_in(line.take("a delay such as 200ms"), "a delay such as 200ms") if word.key == "slow" else 0
+        raise invalid_word(word, "slow, hang or fail", DISK_MODES)
+    delay_us = (
+        parse_duration_word(line.take("a delay such as 200ms"), "a delay such as 200ms") if word.key == "slow" else 0
+    )
     return line.end_with(Disk(targets=targets, mode=word.key, delay_us=delay_us, for_us=line.for_us))
 
 

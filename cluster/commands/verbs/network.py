@@ -6,8 +6,15 @@ from typing import Self
 
 import msgspec
 
-from cluster.commands.command import BaseCommand, NodeCommand, for_text
-from cluster.commands.line_reader import Line, begins_targets, duration_in, links_in, targets_in, wrong_amount
+from cluster.commands.command import BaseCommand, NodeCommand, duration_suffix
+from cluster.commands.line_reader import (
+    Line,
+    invalid_quantity,
+    parse_duration_word,
+    starts_with_target,
+    take_links,
+    take_targets,
+)
 from cluster.commands.quantities import (
     read_duration,
     read_number,
@@ -18,13 +25,13 @@ from cluster.commands.quantities import (
     write_rate,
 )
 from cluster.commands.roster import Pair, Roster, resolve
-from cluster.commands.targets import Links, Targets, joined_with_commas
+from cluster.commands.targets import Links, Targets, format_targets
 from cluster.commands.verb import Verb
-from cluster.commands.words import wrong
+from cluster.commands.words import invalid_word
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros, NodeId
 
-CUT_SHAPES = ("ring", "bridge")
+PARTITION_SHAPES = ("ring", "bridge")
 _SIDES_MAX = 16
 # More than loopback can carry, so a larger value is a typo.
 _BYTES_PER_S_MAX = 10_000_000_000
@@ -42,7 +49,7 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         separator = " > " if self.one_way else " | "
-        return f"cut {separator.join(map(joined_with_commas, self.sides))}{for_text(self.for_us)}"
+        return f"cut {separator.join(map(format_targets, self.sides))}{duration_suffix(self.for_us)}"
 
     def expressions(self) -> tuple[Targets, ...]:
         return self.sides
@@ -89,17 +96,19 @@ class CutShape(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"cut {self.shape}{for_text(self.for_us)}"
+        return f"cut {self.shape}{duration_suffix(self.for_us)}"
 
     def resolved(self, roster: Roster) -> Self:
-        shape_pairs(self.shape, roster.nodes)
+        blocked_links_of_shape(self.shape, roster.nodes)
         return self
 
     def touched(self, roster: Roster) -> tuple[NodeId, ...]:
         return roster.nodes
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
-        return shape_pairs(self.shape, roster.voters, tuple(node for node in roster.nodes if node not in roster.voters))
+        return blocked_links_of_shape(
+            self.shape, roster.voters, tuple(node for node in roster.nodes if node not in roster.voters)
+        )
 
     @property
     def cuts(self) -> bool:
@@ -112,7 +121,7 @@ class Isolate(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"isolate {self.whom}{for_text(self.for_us)}"
+        return f"isolate {self.targets_text}{duration_suffix(self.for_us)}"
 
     def links_touched(self, roster: Roster) -> tuple[Pair, ...]:
         return _links_touching(self.targets, roster.nodes)
@@ -150,8 +159,8 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
 
     @property
     def which(self) -> str:
-        source = joined_with_commas(self.links.source)
-        return f"{source} > {joined_with_commas(self.links.target)}" if self.links.target else source
+        source = format_targets(self.links.source)
+        return f"{source} > {format_targets(self.links.target)}" if self.links.target else source
 
 
 class Slow(LinkCommand, frozen=True, kw_only=True):
@@ -161,7 +170,7 @@ class Slow(LinkCommand, frozen=True, kw_only=True):
 
     def canonical(self) -> str:
         jitter = f" ±{write_duration(self.jitter_us)}" if self.jitter_us else ""
-        return f"slow {self.which} {write_duration(self.delay_us)}{jitter}{for_text(self.for_us)}"
+        return f"slow {self.which} {write_duration(self.delay_us)}{jitter}{duration_suffix(self.for_us)}"
 
 
 class Spoil(LinkCommand, frozen=True, kw_only=True):
@@ -172,7 +181,7 @@ class Spoil(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"{self.verb} {self.which} {write_percent(self.chance)}{for_text(self.for_us)}"
+        return f"{self.verb} {self.which} {write_percent(self.chance)}{duration_suffix(self.for_us)}"
 
     @property
     def cuts(self) -> bool:
@@ -184,7 +193,7 @@ class Throttle(LinkCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"throttle {self.which} {write_rate(self.bytes_per_s)}{for_text(self.for_us)}"
+        return f"throttle {self.which} {write_rate(self.bytes_per_s)}{duration_suffix(self.for_us)}"
 
 
 def _without_rest(targets: Targets) -> Targets:
@@ -199,7 +208,7 @@ def _links_touching(some: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> tupl
     return tuple((a, b) for a in nodes for b in nodes if a != b and (a in some or b in some))
 
 
-def shape_pairs(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ...] = ()) -> tuple[Pair, ...]:
+def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ...] = ()) -> tuple[Pair, ...]:
     """Return the links that a ring or bridge partition blocks (Jepsen's "majorities ring" and "bridge").
 
     The shape is formed from the voters, since only they count for quorum. Each of `others` gets the same links as one
@@ -226,20 +235,22 @@ def shape_pairs(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ..
 
 
 def _cut(line: Line) -> Cut | CutShape:
-    if len(line.words) == 1 and line.words[0].key in CUT_SHAPES:
+    if len(line.words) == 1 and line.words[0].key in PARTITION_SHAPES:
         return CutShape(shape=line.words[0].key, for_us=line.for_us)
-    if line.words and line.words[0].text not in ("|", ">") and not begins_targets(line, line.words[0]):
-        raise wrong(line.words[0], f"{line.dialect.either}, ring or bridge", (*line.dialect.known, *CUT_SHAPES))
-    sides = [targets_in(line)]
+    if line.words and line.words[0].text not in ("|", ">") and not starts_with_target(line, line.words[0]):
+        raise invalid_word(
+            line.words[0], f"{line.dialect.either}, ring or bridge", (*line.dialect.known, *PARTITION_SHAPES)
+        )
+    sides = [take_targets(line)]
     between = line.take("'|' (two sides) or '>' (one way)")
     if between.text not in ("|", ">"):
-        raise wrong(between, "'|' (two sides) or '>' (one way)")
-    sides.append(targets_in(line))
+        raise invalid_word(between, "'|' (two sides) or '>' (one way)")
+    sides.append(take_targets(line))
     while line.words and between.text == "|":
         again = line.take("'|'")
         if again.text != "|":
-            raise wrong(again, "'|' or the end of the line")
-        sides.append(targets_in(line))
+            raise invalid_word(again, "'|' or the end of the line")
+        sides.append(take_targets(line))
     line.end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
@@ -247,41 +258,41 @@ def _cut(line: Line) -> Cut | CutShape:
 
 
 def _isolate(line: Line) -> Isolate:
-    return line.end_with(Isolate(targets=targets_in(line), for_us=line.for_us))
+    return line.end_with(Isolate(targets=take_targets(line), for_us=line.for_us))
 
 
 def _slow(line: Line) -> Slow:
-    links = links_in(line)
-    delay_us = duration_in(line.take("a delay such as 80ms"), "a delay such as 80ms")
+    links = take_links(line)
+    delay_us = parse_duration_word(line.take("a delay such as 80ms"), "a delay such as 80ms")
     jitter_us = 0
     if line.words:
         word = line.take("a jitter")
         bare = word.text.removeprefix("±").removeprefix("+-").removeprefix("+/-").lstrip()
         jitter = read_duration(bare) if bare != word.text and bare[:1].isdigit() else None
         if jitter is None or jitter > delay_us:
-            raise wrong(word, "a jitter such as ±20ms (no larger than the delay)")
+            raise invalid_word(word, "a jitter such as ±20ms (no larger than the delay)")
         jitter_us = jitter
     return line.end_with(Slow(links=links, delay_us=delay_us, jitter_us=jitter_us, for_us=line.for_us))
 
 
 def _spoil(line: Line) -> Spoil:
-    links = links_in(line)
+    links = take_links(line)
     word = line.take("a percentage such as 20%")
     chance = read_percent(word.text)
     if chance is None or chance <= 0:
         share = read_number(word.text)
         if share is not None and 0 < share < 1:
-            raise wrong(word, f"a percentage such as 20% (write {write_percent(share)} or {word.text}%)")
-        raise wrong_amount(word, "a percentage between 0% and 100%, such as 20%", "%")
+            raise invalid_word(word, f"a percentage such as 20% (write {write_percent(share)} or {word.text}%)")
+        raise invalid_quantity(word, "a percentage between 0% and 100%, such as 20%", "%")
     return line.end_with(Spoil(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
 
 
 def _throttle(line: Line) -> Throttle:
-    links = links_in(line)
+    links = take_links(line)
     word = line.take("a rate such as 64kB/s")
     rate = read_rate(word.text)
     if not rate or rate > _BYTES_PER_S_MAX:
-        raise wrong_amount(
+        raise invalid_quantity(
             word, "a rate such as 64kB/s (at most 10000MB/s)" if rate else "a rate such as 64kB/s", "kB/s", "kbit/s"
         )
     return line.end_with(Throttle(links=links, bytes_per_s=rate, for_us=line.for_us))
@@ -299,7 +310,7 @@ VERBS = (
         help="Split the network into sides, or drop only the messages from A to B.",
         undo="restore connectivity",
         example="partition leader | rest",
-        words=("T", *CUT_SHAPES, "|", ">"),
+        words=("T", *PARTITION_SHAPES, "|", ">"),
     ),
     Verb(
         verb="isolate",

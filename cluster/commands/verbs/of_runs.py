@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.line_reader import Line, atoms_in, duration_in
+from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
 from cluster.commands.quantities import write_duration
-from cluster.commands.spelling import named
+from cluster.commands.spelling import match_name
 from cluster.commands.verb import Verb
-from cluster.commands.words import ParseError, missing, wrong
+from cluster.commands.words import ParseError, incomplete_command, invalid_word
 from cluster.core.types import Micros
 
 HITS_MAX = 1_000
@@ -123,15 +123,15 @@ def _caller_and_called(line: Line) -> tuple[str, str]:
     caller = _one_process(line)
     between = line.take("'>' and the called process")
     if between.text != ">":
-        raise wrong(between, "'>' and the called process")
+        raise invalid_word(between, "'>' and the called process")
     return caller, _one_process(line)
 
 
 def _one_process(line: Line) -> str:
     word = line.take(line.dialect.one)
-    atoms = atoms_in(line, word)
+    atoms = parse_target_list(line, word)
     if len(atoms) > 1:
-        raise wrong(word, "a single process: name one caller and one callee")
+        raise invalid_word(word, "a single process: name one caller and one callee")
     return atoms[0]
 
 
@@ -141,7 +141,7 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
     if line.words and line.words[0].text.isdigit():
         word = line.words.pop(0)
         if not _COUNT.match(word.text) or int(word.text) > HITS_MAX:
-            raise wrong(word, f"a number of calls, 1 to {HITS_MAX}")
+            raise invalid_word(word, f"a number of calls, 1 to {HITS_MAX}")
         hits = int(word.text)
     if not line.words:
         return hits, "", ()
@@ -149,7 +149,7 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
     found = _FIELD.match(word.text)
     values = tuple(value.strip() for value in found[2].split(",")) if found is not None else ()
     if found is None or not all(values):
-        raise wrong(word, "a number of calls, or FIELD=VALUE such as payment=p-01")
+        raise invalid_word(word, "a number of calls, or FIELD=VALUE such as payment=p-01")
     line.end()
     return hits, found[1], values
 
@@ -162,25 +162,25 @@ def _read_drop_response(line: Line) -> DropResponse:
 def _read_hold_response(line: Line) -> HoldResponse:
     caller, called = _caller_and_called(line)
     expected = "a delay such as 800ms"
-    hold_us = duration_in(line.take(expected), expected)
+    hold_us = parse_duration_word(line.take(expected), expected)
     return HoldResponse(caller, called, hold_us, *_parse_call_filter(line))
 
 
 def _arm(line: Line) -> Arm:
     known = line.dialect.failpoints
     where = line.take("a failpoint of this incident")
-    failpoint = named(where.text, known)
+    failpoint = match_name(where.text, known)
     if failpoint is None:
-        raise wrong(where, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
+        raise invalid_word(where, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
     expected = f"{', '.join(ACTIONS[:-1])} or {ACTIONS[-1]}"
     action = line.take(expected)
     if action.key not in ACTIONS:
-        raise wrong(action, expected, ACTIONS)
+        raise invalid_word(action, expected, ACTIONS)
     for_us = 0
     if line.words:
-        for_us = duration_in(line.words.pop(0), "a duration such as 2s")
+        for_us = parse_duration_word(line.words.pop(0), "a duration such as 2s")
     elif action.key in _NEED_TIME:
-        raise missing(line.text, "a duration such as 2s")
+        raise incomplete_command(line.text, "a duration such as 2s")
     line.end()
     point, _, process = failpoint.partition("@")
     return Arm(point, process, action.key, for_us)
@@ -189,11 +189,11 @@ def _arm(line: Line) -> Arm:
 def _type(line: Line) -> Type:
     known = line.dialect.editors
     where = line.take("an editor of this run")
-    editor = named(where.text, known)
+    editor = match_name(where.text, known)
     if editor is None:
-        raise wrong(where, f"an editor of this run ({', '.join(known) or 'it has none'})", known)
+        raise invalid_word(where, f"an editor of this run ({', '.join(known) or 'it has none'})", known)
     if not line.words:
-        raise missing(line.text, "the text to type")
+        raise incomplete_command(line.text, "the text to type")
     text = " ".join(line.remainder().split())
     if len(text) > TEXT_CHARS_MAX:
         raise ParseError(line.words[0].column, f"text too long: {len(text)} characters (maximum {TEXT_CHARS_MAX})")

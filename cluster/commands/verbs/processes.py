@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.commands.command import NodeCommand, for_text
-from cluster.commands.line_reader import Line, targets_in
+from cluster.commands.command import NodeCommand, duration_suffix
+from cluster.commands.line_reader import Line, take_targets
 from cluster.commands.verb import Verb
 from cluster.core.types import Micros, NodeId
 
@@ -12,7 +12,7 @@ class Pause(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"pause {self.whom}{for_text(self.for_us)}"
+        return f"pause {self.targets_text}{duration_suffix(self.for_us)}"
 
     def silenced(self) -> tuple[NodeId, ...]:
         return self.targets
@@ -22,7 +22,7 @@ class Crash(NodeCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        return f"crash {self.whom}{for_text(self.for_us)}"
+        return f"crash {self.targets_text}{duration_suffix(self.for_us)}"
 
     def silenced(self) -> tuple[NodeId, ...]:
         return self.targets
@@ -32,7 +32,7 @@ class Resume(NodeCommand, frozen=True):
     """Ends the pauses of these nodes, and no other faults. Without targets, `resume` parses to `Thaw` instead."""
 
     def canonical(self) -> str:
-        return f"resume {self.whom}"
+        return f"resume {self.targets_text}"
 
     @property
     def verb(self) -> str:
@@ -41,28 +41,28 @@ class Resume(NodeCommand, frozen=True):
 
 class Restart(NodeCommand, frozen=True):
     def canonical(self) -> str:
-        return f"restart {self.whom}"
+        return f"restart {self.targets_text}"
 
 
 class Wipe(NodeCommand, frozen=True):
     def canonical(self) -> str:
-        return f"wipe {self.whom}"
+        return f"wipe {self.targets_text}"
 
 
 def _pause(line: Line) -> Pause:
-    return line.end_with(Pause(targets=targets_in(line), for_us=line.for_us))
+    return line.end_with(Pause(targets=take_targets(line), for_us=line.for_us))
 
 
 def _crash(line: Line) -> Crash:
-    return line.end_with(Crash(targets=targets_in(line), for_us=line.for_us))
+    return line.end_with(Crash(targets=take_targets(line), for_us=line.for_us))
 
 
 def _restart(line: Line) -> Restart:
-    return line.end_with(Restart(targets_in(line)))
+    return line.end_with(Restart(take_targets(line)))
 
 
 def _wipe(line: Line) -> Wipe:
-    return line.end_with(Wipe(targets_in(line)))
+    return line.end_with(Wipe(take_targets(line)))
 
 
 VERBS = (

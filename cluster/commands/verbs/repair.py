@@ -9,11 +9,11 @@ from typing import Self
 import msgspec
 
 from cluster.commands.command import BaseCommand
-from cluster.commands.line_reader import Line, begins_targets, targets_in
+from cluster.commands.line_reader import Line, starts_with_target, take_targets
 from cluster.commands.roster import Roster, resolve
-from cluster.commands.targets import Targets, joined_with_commas
+from cluster.commands.targets import Targets, format_targets
 from cluster.commands.verb import Verb
-from cluster.commands.words import wrong
+from cluster.commands.words import invalid_word
 
 _FAULT_ID = re.compile(r"#?([0-9]{1,9})\Z")
 
@@ -27,7 +27,7 @@ class Heal(BaseCommand, frozen=True):
     def canonical(self) -> str:
         words = ["heal", *map(str, self.ids)]
         if self.targets:
-            words.append(joined_with_commas(self.targets))
+            words.append(format_targets(self.targets))
         return " ".join(words)
 
     def expressions(self) -> tuple[Targets, ...]:
@@ -61,9 +61,9 @@ def _heal(line: Line) -> Heal:
         ids += [number for number in dict.fromkeys(int(found[1]) for found in matches if found) if number not in ids]
     if not line.words:
         return Heal(ids=tuple(ids))
-    if not begins_targets(line, line.words[0]):
-        raise wrong(line.words[0], f"a fault ID, {line.dialect.one}", line.dialect.known)
-    return line.end_with(Heal(ids=tuple(ids), targets=targets_in(line)))
+    if not starts_with_target(line, line.words[0]):
+        raise invalid_word(line.words[0], f"a fault ID, {line.dialect.one}", line.dialect.known)
+    return line.end_with(Heal(ids=tuple(ids), targets=take_targets(line)))
 
 
 def _reader_without_words(command: Undo | Reset) -> Callable[[Line], Undo | Reset]:

@@ -54,13 +54,13 @@ def cassandra(ratio: float) -> float:
     return max(0.0, ratio) / _LN10
 
 
-FORMS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": normal, "cassandra": cassandra}
+PHI_FUNCTIONS: dict[str, Callable[[float], float]] = {"akka": akka, "normal": normal, "cassandra": cassandra}
 
 
 @lru_cache(maxsize=64)
 def score_at(form: str, threshold: float) -> int:
     """Return the smallest score, in `SCORE_UNIT`, at which the algorithm `form` reaches `threshold`."""
-    phi = FORMS[form]
+    phi = PHI_FUNCTIONS[form]
     low = -10 * SCORE_UNIT
     high = int(_SCORE_MAX) * SCORE_UNIT
     while low < high:
@@ -72,14 +72,14 @@ def score_at(form: str, threshold: float) -> int:
     return low
 
 
-def patience_us(
+def silence_limit_us(
     form: str, threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> Micros:
     """Return the silence after which the algorithm `form` convicts a node. The result is at least 1 µs."""
-    return patiences_us(threshold, mean_us, std_us, pause_us, timeout_us)[DETECTORS.index(form)]
+    return silence_limits_us(threshold, mean_us, std_us, pause_us, timeout_us)[DETECTORS.index(form)]
 
 
-def patiences_us(
+def silence_limits_us(
     threshold: float, mean_us: Micros, std_us: Micros, pause_us: Micros, timeout_us: Micros
 ) -> list[Micros]:
     """Return the silence after which each algorithm convicts, in the order of `DETECTORS`. Runs on every heartbeat."""
@@ -113,5 +113,5 @@ def phi_tenths(
     elif form == "cassandra":
         tenths = int(cassandra(silence_us / max(1, mean_us)) * 10)
     else:
-        tenths = int(FORMS[form]((silence_us - mean_us - pause_us) / std_us) * 10)
+        tenths = int(PHI_FUNCTIONS[form]((silence_us - mean_us - pause_us) / std_us) * 10)
     return max(0, min(PHI_TENTHS_MAX, tenths))

@@ -25,7 +25,7 @@ class ShadowConvicted(msgspec.Struct, frozen=True):
     silence_us: Micros
 
 
-class Opinion(msgspec.Struct, frozen=True):
+class NodeAssessment(msgspec.Struct, frozen=True):
     """The deciding algorithm's current assessment of one node.
 
     Attributes:

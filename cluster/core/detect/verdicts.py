@@ -13,9 +13,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.core.detect.phi import DETECTORS, patiences_us, phi_tenths
-from cluster.core.detect.ready import DetectEvent, Opinion, ShadowConvicted, VerdictChanged
-from cluster.core.detect.window import Window
+from cluster.core.detect.phi import DETECTORS, phi_tenths, silence_limits_us
+from cluster.core.detect.ready import DetectEvent, NodeAssessment, ShadowConvicted, VerdictChanged
+from cluster.core.detect.window import ArrivalWindow
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import Micros, NodeId
 
@@ -25,20 +25,20 @@ NEVER_US: Micros = 1 << 62
 START_TIMEOUTS = 3
 
 
-class WatchedNode:
+class MonitoredNode:
     """The state of one monitored node. `patience_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
 
-    __slots__ = ("arrival_us", "convicted", "patience_us", "spoke", "window")
+    __slots__ = ("arrival_us", "convicted", "has_heartbeat", "silence_limits_us", "window")
 
-    def __init__(self, window: Window, arrival_us: Micros) -> None:
+    def __init__(self, window: ArrivalWindow, arrival_us: Micros) -> None:
         self.window = window
         self.arrival_us = arrival_us  # the last heartbeat or, before the first, the end of the grace period
-        self.spoke = False
+        self.has_heartbeat = False
         self.convicted = [False] * len(DETECTORS)
-        self.patience_us: list[Micros] = [0] * len(DETECTORS)
+        self.silence_limits_us: list[Micros] = [0] * len(DETECTORS)
 
 
-class Detector:
+class FailureDetector:
     """Monitors a set of nodes. Report heartbeats with `record_heartbeat`, and collect verdicts with `check`."""
 
     def __init__(self, policy: DetectPolicy, subjects: Iterable[NodeId]) -> None:
@@ -46,14 +46,14 @@ class Detector:
         self._policy = policy
         self._decider = DETECTORS.index(policy.decider)
         self._watched_nodes = tuple(dict.fromkeys(subjects))
-        self._subjects: dict[NodeId, WatchedNode] = {}  # filled by the first call that supplies the time
+        self._subjects: dict[NodeId, MonitoredNode] = {}  # filled by the first call that supplies the time
         self._suspended_until_us: Micros = 0
         self._recoveries: list[DetectEvent] = []  # cleared convictions that the next `check` will report
         self._due_us: Micros = 0  # a lower bound on the time of the next conviction
 
     # ---- inputs -----------------------------------------------------------------------------------------------------
 
-    def heard(self, subject: NodeId, now: Micros) -> None:
+    def record_heartbeat(self, subject: NodeId, now: Micros) -> None:
         """Record that `subject`'s generation or heartbeat advanced. The next `check` reports a cleared conviction."""
         self._start_monitoring_once(now)
         peer = self._subjects.get(subject)
@@ -63,9 +63,9 @@ class Detector:
         if peer.convicted[self._decider]:
             phi = self._phi_tenths(peer, silence) / 10
             self._recoveries.append(VerdictChanged(subject, False, phi, self._policy.decider, silence))
-        if peer.spoke:
+        if peer.has_heartbeat:
             peer.window.add(silence)
-        peer.spoke = True
+        peer.has_heartbeat = True
         peer.arrival_us = now
         peer.convicted = [False] * len(DETECTORS)
         self._update_silence_limits(peer)
@@ -79,7 +79,7 @@ class Detector:
             self._start_monitoring(name, now)
         self._due_us = min(self._due_us, now)
 
-    def froze(self, gap_us: Micros, now: Micros) -> None:
+    def record_local_pause(self, gap_us: Micros, now: Micros) -> None:
         """Discount a local pause of `gap_us` that ended at `now`, and suspend convictions for `local_pause_us`."""
         self._start_monitoring_once(now)
         # Arrivals only move later, so the earliest conviction (`_due_us`) stays a lower bound.
@@ -112,19 +112,19 @@ class Detector:
         peer = self._subjects.get(subject)
         return peer is None or not peer.convicted[self._decider]
 
-    def beliefs(self, now: Micros) -> tuple[Opinion, ...]:
+    def assessments(self, now: Micros) -> tuple[NodeAssessment, ...]:
         """Return the current assessment of every monitored node, in the order in which they were added."""
         self._start_monitoring_once(now)
         suspended = max(0, self._suspended_until_us - now)
-        assessments: list[Opinion] = []
+        assessments: list[NodeAssessment] = []
         for name, peer in self._subjects.items():
             silence = now - peer.arrival_us
             if peer.convicted[self._decider]:
-                assessments.append(Opinion(name, self._phi_tenths(peer, silence), False, 0))
+                assessments.append(NodeAssessment(name, self._phi_tenths(peer, silence), False, 0))
                 continue
-            tenths = self._phi_tenths(peer, silence) if peer.spoke else -1
+            tenths = self._phi_tenths(peer, silence) if peer.has_heartbeat else -1
             assessments.append(
-                Opinion(name, tenths, True, max(1, peer.patience_us[self._decider] - silence, suspended))
+                NodeAssessment(name, tenths, True, max(1, peer.silence_limits_us[self._decider] - silence, suspended))
             )
         return tuple(assessments)
 
@@ -138,22 +138,22 @@ class Detector:
 
     def _start_monitoring(self, name: NodeId, now: Micros) -> None:
         policy = self._policy
-        window = Window(policy.window, policy.first_estimate_us)
-        peer = self._subjects[name] = WatchedNode(window, now + START_TIMEOUTS * policy.timeout_us)
+        window = ArrivalWindow(policy.window, policy.first_estimate_us)
+        peer = self._subjects[name] = MonitoredNode(window, now + START_TIMEOUTS * policy.timeout_us)
         self._update_silence_limits(peer)
 
-    def _update_silence_limits(self, peer: WatchedNode) -> None:
+    def _update_silence_limits(self, peer: MonitoredNode) -> None:
         policy = self._policy
         window = peer.window
         std_us = max(window.std_us, policy.std_floor_us)
-        peer.patience_us = patiences_us(
+        peer.silence_limits_us = silence_limits_us(
             policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us
         )
-        self._due_us = min(self._due_us, peer.arrival_us + min(peer.patience_us))
+        self._due_us = min(self._due_us, peer.arrival_us + min(peer.silence_limits_us))
 
-    def _convict_if_overdue(self, name: NodeId, peer: WatchedNode, now: Micros, changes: list[DetectEvent]) -> None:
+    def _convict_if_overdue(self, name: NodeId, peer: MonitoredNode, now: Micros, changes: list[DetectEvent]) -> None:
         silence = now - peer.arrival_us
-        for index, limit_us in enumerate(peer.patience_us):
+        for index, limit_us in enumerate(peer.silence_limits_us):
             if peer.convicted[index]:
                 continue
             if silence < limit_us:
@@ -167,7 +167,7 @@ class Detector:
             else:
                 changes.append(ShadowConvicted(name, DETECTORS[index], silence))
 
-    def _phi_tenths(self, peer: WatchedNode, silence_us: Micros) -> int:
+    def _phi_tenths(self, peer: MonitoredNode, silence_us: Micros) -> int:
         policy = self._policy
         window = peer.window
         std_us = max(1, window.std_us, policy.std_floor_us)

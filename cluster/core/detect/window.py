@@ -12,10 +12,10 @@ from cluster.core.types import Micros
 
 # An interval longer than this multiple of the first estimate is an outage, and would desensitize the detector.
 # Cassandra's `MAX_INTERVAL` is 2 s for 1 s heartbeats; ours is wider because heartbeats are relayed over several hops.
-ABSURD_FIRST_ESTIMATES = 10
+MAX_INTERVAL_FACTOR = 10
 
 
-class Window:
+class ArrivalWindow:
     """The last `size` intervals. The window is seeded with two samples: the first estimate plus and minus 25%."""
 
     __slots__ = ("_interval_max_us", "_intervals", "_size", "_squares", "_sum", "dropped", "mean_us", "std_us")
@@ -26,7 +26,7 @@ class Window:
         self._size = size
         self._intervals: deque[Micros] = deque()
         self._sum = self._squares = 0
-        self._interval_max_us = ABSURD_FIRST_ESTIMATES * first_estimate_us
+        self._interval_max_us = MAX_INTERVAL_FACTOR * first_estimate_us
         self.dropped = 0
         self.mean_us = self.std_us = 0
         spread = first_estimate_us // 4

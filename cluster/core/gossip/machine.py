@@ -13,10 +13,18 @@ from collections.abc import Iterable
 from math import ceil, log
 
 from cluster.core.gossip.messages import Ack, Ack2, Delta, Digest, GossipMessage, KeyValue, Push, Syn
-from cluster.core.gossip.ready import DeleteKey, Forget, GossipInput, GossipReady, Heard, RumourHeard, SetKey
+from cluster.core.gossip.ready import (
+    DeleteKey,
+    GossipInput,
+    GossipReady,
+    GossipReceived,
+    RemoveNode,
+    RumourReceived,
+    SetKey,
+)
 from cluster.core.gossip.state import EndpointState
 from cluster.core.policy import GossipPolicy
-from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Dice, Micros, NodeId
+from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Micros, NodeId, Rng
 
 NODE_ID_BYTES_MAX = 16
 # Upper bounds on encoded sizes: a node name, integers of nine bytes, and framing.
@@ -38,7 +46,7 @@ def expected_rounds(nodes: int, fanout: int) -> float:
     return 0.0 if nodes < 2 else log(nodes, 1 + fanout) + log(nodes) / fanout
 
 
-def floor_rounds(nodes: int, fanout: int) -> int:
+def minimum_rounds(nodes: int, fanout: int) -> int:
     """Return the minimum rounds to reach all nodes, which assumes that no message goes to an informed node."""
     return 0 if nodes < 2 else ceil(log(nodes, 1 + fanout) - 1e-9)
 
@@ -57,7 +65,7 @@ class Gossip:
         members: Iterable[NodeId],
         generation: int,
         policy: GossipPolicy,
-        dice: Dice,
+        dice: Rng,
         seeds: Iterable[NodeId] = (),
     ) -> None:
         digests = NODES_MAX * DIGEST_BYTES_MAX
@@ -108,7 +116,7 @@ class Gossip:
         known = self._known.get(node)
         return {entry.key: entry.value for entry in known.keys.values() if not entry.deleted} if known else {}
 
-    def others(self) -> tuple[Delta, ...]:
+    def peer_states(self) -> tuple[Delta, ...]:
         """Return the full state of all other nodes, to be saved. Passing it back in an `Ack2` restores it."""
         return tuple([known.full_delta() for known in self._known.values() if known is not self._own_state])
 
@@ -117,19 +125,19 @@ class Gossip:
     def step(self, input: GossipInput, now: Micros) -> GossipReady:
         """Process one input. Only `SetKey` can fail: it raises `UsageError` if a size or count limit is exceeded."""
         ready = GossipReady()
-        if isinstance(input, Heard):
+        if isinstance(input, GossipReceived):
             self._on_message(input.sender, input.message, now, ready)
         elif isinstance(input, SetKey):
             self._report_rumours(self.node, self.node, [self._own_state.put(input.key, input.value)], ready)
         elif isinstance(input, DeleteKey):
-            self._own_state.bury(input.key, now + self._policy.tombstone_grace_us)
-        elif isinstance(input, Forget):
+            self._own_state.delete(input.key, now + self._policy.tombstone_grace_us)
+        elif isinstance(input, RemoveNode):
             self._forget(input, now)
         else:
             self._tick(now, ready)
         return ready
 
-    def introduce(self, nodes: Iterable[NodeId]) -> None:
+    def add_peers(self, nodes: Iterable[NodeId]) -> None:
         """Add `nodes` as peers, as if they had been among the initial `members`."""
         self._members += [node for node in dict.fromkeys(nodes) if node != self.node and node not in self._members]
         self._classify_peers()
@@ -159,10 +167,10 @@ class Gossip:
             self._next_us = max(self._next_us + interval, now + interval // 2)
         self.rounds += 1
         if self._policy.heartbeats:
-            self._own_state.beat(self._own_state.heartbeat + 1)
+            self._own_state.advance_heartbeat(self._own_state.heartbeat + 1)
         for known in self._known.values():
-            if known.graves:
-                known.collect(now)
+            if known.tombstones:
+                known.purge_tombstones(now)
         if self._removed:
             self._removed = {node: entry for node, entry in self._removed.items() if entry[1] > now}
         ready.sends.extend(self._build_round_messages(self._pick_targets()))
@@ -269,7 +277,7 @@ class Gossip:
         deltas: list[Delta] = []
         spent = False  # at least one key is always sent, so that a small MTU cannot stop progress
         for known, receiver in offers:
-            start = 0 if receiver is None else known.start_for(receiver)
+            start = 0 if receiver is None else known.start_version_for(receiver)
             if start >= known.max_version:
                 deltas.append(known.heartbeat_delta())
                 continue
@@ -307,7 +315,7 @@ class Gossip:
             elif delta.generation < known.generation:
                 continue
             elif delta.heartbeat > known.heartbeat:
-                known.beat(delta.heartbeat)
+                known.advance_heartbeat(delta.heartbeat)
                 ready.evidence.append(delta.node)
             if delta.keys or delta.max_version > known.max_version:
                 self._report_rumours(
@@ -340,7 +348,7 @@ class Gossip:
         self.refused += not admitted
         return admitted
 
-    def _forget(self, input: Forget, now: Micros) -> None:
+    def _forget(self, input: RemoveNode, now: Micros) -> None:
         known = self._known.get(input.node)
         if known is self._own_state:
             return
@@ -356,7 +364,7 @@ class Gossip:
     def _report_rumours(self, teller: NodeId, origin: NodeId, new_keys: list[KeyValue], ready: GossipReady) -> None:
         for entry in new_keys:
             if not entry.deleted and entry.key.partition("/")[0] == RUMOUR:
-                ready.learned.append(RumourHeard(entry.key, origin, entry.version, teller, entry.value))
+                ready.learned.append(RumourReceived(entry.key, origin, entry.version, teller, entry.value))
 
 
 def _offer_rank(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:

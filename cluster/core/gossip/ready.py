@@ -12,7 +12,7 @@ class Tick(msgspec.Struct, frozen=True):
     """Starts a round if `Gossip.deadline()` has been reached. It is harmless at any other time."""
 
 
-class Heard(msgspec.Struct, frozen=True):
+class GossipReceived(msgspec.Struct, frozen=True):
     """A datagram from an authenticated peer."""
 
     sender: NodeId
@@ -32,16 +32,16 @@ class DeleteKey(msgspec.Struct, frozen=True):
     key: str
 
 
-class Forget(msgspec.Struct, frozen=True):
+class RemoveNode(msgspec.Struct, frozen=True):
     """Removes `node`, and quarantines its generation so that a peer with stale state cannot reintroduce it."""
 
     node: NodeId
 
 
-GossipInput = Tick | Heard | SetKey | DeleteKey | Forget
+GossipInput = Tick | GossipReceived | SetKey | DeleteKey | RemoveNode
 
 
-class RumourHeard(msgspec.Struct, frozen=True):
+class RumourReceived(msgspec.Struct, frozen=True):
     """This node received a version of `origin`'s rumour `key` from `teller`. At the origin, `teller` is the origin."""
 
     key: str
@@ -62,4 +62,4 @@ class GossipReady(msgspec.Struct):
 
     sends: list[tuple[NodeId, GossipMessage]] = msgspec.field(default_factory=list)
     evidence: list[NodeId] = msgspec.field(default_factory=list)
-    learned: list[RumourHeard] = msgspec.field(default_factory=list)
+    learned: list[RumourReceived] = msgspec.field(default_factory=list)

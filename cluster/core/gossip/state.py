@@ -25,11 +25,11 @@ class EndpointState:
         "_heartbeat_delta",
         "gc_version",
         "generation",
-        "graves",
         "heartbeat",
         "keys",
         "max_version",
         "node",
+        "tombstones",
     )
 
     def __init__(self, node: NodeId, generation: int, heartbeat: int = 0) -> None:
@@ -39,7 +39,7 @@ class EndpointState:
         self.max_version = 0
         self.gc_version = 0
         self.keys: dict[str, KeyValue] = {}  # in rising version order
-        self.graves: dict[str, Micros] = {}  # deleted key -> time at which to purge it, in order of deletion
+        self.tombstones: dict[str, Micros] = {}  # deleted key -> time at which to purge it, in order of deletion
         self._digest: Digest | None = None
         self._heartbeat_delta: Delta | None = None
 
@@ -64,7 +64,7 @@ class EndpointState:
             self.node, self.generation, self.heartbeat, self.gc_version, tuple(self.keys.values()), 0, self.max_version
         )
 
-    def beat(self, heartbeat: int) -> None:
+    def advance_heartbeat(self, heartbeat: int) -> None:
         assert heartbeat > self.heartbeat
         self.heartbeat = heartbeat
         self._digest = self._heartbeat_delta = None
@@ -83,19 +83,19 @@ class EndpointState:
         self._store_key(entry, 0)
         return entry
 
-    def bury(self, key: str, collect_us: Micros) -> None:
+    def delete(self, key: str, collect_us: Micros) -> None:
         """Replace `key`, if it exists, with a tombstone that can be purged at `collect_us`."""
         entry = self.keys.get(key)
         if entry is not None and not entry.deleted:
             self._store_key(KeyValue(key, "", self.max_version + 1, deleted=True), collect_us)
 
-    def collect(self, now: Micros) -> None:
+    def purge_tombstones(self, now: Micros) -> None:
         """Purge the tombstones whose grace period has ended."""
-        while self.graves:
-            key, collect_us = next(iter(self.graves.items()))
+        while self.tombstones:
+            key, collect_us = next(iter(self.tombstones.items()))
             if collect_us > now:
                 return
-            del self.graves[key]
+            del self.tombstones[key]
             self.gc_version = max(self.gc_version, self.keys.pop(key).version)
             self._digest = self._heartbeat_delta = None
 
@@ -113,7 +113,7 @@ class EndpointState:
         tail.reverse()
         return tail
 
-    def start_for(self, receiver: Digest) -> int:
+    def start_version_for(self, receiver: Digest) -> int:
         """Return the version after which to send keys to `receiver` (of the same generation), or 0 to reset it."""
         missed_tombstones = receiver.max_version < self.gc_version and receiver.gc_version < self.gc_version
         return 0 if missed_tombstones else receiver.max_version
@@ -123,7 +123,7 @@ class EndpointState:
         assert delta.generation == self.generation
         if self._must_reset(delta):
             self.keys.clear()
-            self.graves.clear()
+            self.tombstones.clear()
             self.max_version = 0
             self.gc_version = delta.gc_version
             self._digest = self._heartbeat_delta = None
@@ -159,9 +159,9 @@ class EndpointState:
         assert entry.version > self.max_version
         # Re-inserting keeps the keys in version order and the tombstones in order of purge time.
         self.keys.pop(entry.key, None)
-        self.graves.pop(entry.key, None)
+        self.tombstones.pop(entry.key, None)
         self.keys[entry.key] = entry
         if entry.deleted:
-            self.graves[entry.key] = collect_us
+            self.tombstones[entry.key] = collect_us
         self.max_version = entry.version
         self._digest = self._heartbeat_delta = None

@@ -15,10 +15,10 @@ from cluster.core.kv.ops import Stamped, Timed, encode_write
 from cluster.core.types import MS, SECOND, Micros
 
 # Retry interval for a timestamp proposal that was rejected, for example during a leadership transfer.
-ASK_AGAIN_US: Micros = 200 * MS
+PROPOSAL_RETRY_US: Micros = 200 * MS
 # A leader reads its clock on every heartbeat and gossip round, several times per second. A longer gap than this means
 # that the process was paused or that its clock was stepped forward.
-LEAP_US: Micros = 2 * SECOND
+CLOCK_JUMP_US: Micros = 2 * SECOND
 
 
 class TimedStore(Protocol):
@@ -37,22 +37,22 @@ class LeaseClock:
 
     def read(self, now: Micros, store: TimedStore) -> Micros:
         """Return the lease time, which is never earlier than the last applied timestamp."""
-        if self._offset_us is not None and now - self._last_read_us > LEAP_US:
+        if self._offset_us is not None and now - self._last_read_us > CLOCK_JUMP_US:
             self._offset_us -= now - self._last_read_us
         self._last_read_us = now
         if self._offset_us is None or now + self._offset_us < store.time_us:
             self._offset_us = store.time_us - now
         return now + self._offset_us
 
-    def stamped(self, write: Timed, now: Micros, store: TimedStore) -> bytes:
+    def stamp(self, write: Timed, now: Micros, store: TimedStore) -> bytes:
         """Encode a time-dependent write and the lease time as the data of a log entry."""
         return encode_write(Stamped(self.read(now, store), write))
 
-    def expiry(self, now: Micros, store: TimedStore) -> bytes | None:
+    def next_expiry_entry(self, now: Micros, store: TimedStore) -> bytes | None:
         """Return a timestamp entry that expires the due leases and sessions, or None if none needs proposing."""
         at_us = self.read(now, store)
         due_us = store.due_us()
-        if due_us is None or due_us > at_us or store.time_us < self._proposed_us > at_us - ASK_AGAIN_US:
+        if due_us is None or due_us > at_us or store.time_us < self._proposed_us > at_us - PROPOSAL_RETRY_US:
             return None
         self._proposed_us = at_us
         return encode_write(Stamped(at_us))

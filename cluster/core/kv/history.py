@@ -59,7 +59,7 @@ class ChangeHistory:
         previous: dict[str, KeyValue | None] = {}
         for position in range(self.number_after(revision) - self.dropped, len(self.changes)):
             key = self.changes[position].key
-            if span.holds(first, end, key) and key not in previous:
+            if span.contains(first, end, key) and key not in previous:
                 previous[key] = self.replaced[position]
         return previous
 
@@ -71,8 +71,8 @@ class ChangeHistory:
     def compact(self, revision: int) -> int:
         """Discard the changes up to `revision`, and return the estimated size that this frees."""
         count = self.number_after(revision) - self.dropped
-        freed = weights(list(filter(None, self.replaced[:count])))
-        freed += weights(list(filterfalse(_version, self.changes[:count])))
+        freed = estimate_size(list(filter(None, self.replaced[:count])))
+        freed += estimate_size(list(filterfalse(_version, self.changes[:count])))
         del self.changes[:count], self.replaced[:count]
         self.dropped += count
         self.compacted = max(self.compacted, revision)
@@ -83,6 +83,6 @@ class ChangeHistory:
         return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted
 
 
-def weights(some: Sequence[KeyValue]) -> int:
+def estimate_size(some: Sequence[KeyValue]) -> int:
     """Estimate the total size of key-value records in characters."""
     return sum(map(len, map(_value, some))) + CHANGE_CHARS * len(some)

@@ -13,7 +13,7 @@ from typing import Final
 
 from cluster.core.errors import ProtocolError
 from cluster.core.kv import span
-from cluster.core.kv.history import CHANGE_CHARS, ChangeHistory, weights
+from cluster.core.kv.history import CHANGE_CHARS, ChangeHistory, estimate_size
 from cluster.core.kv.leases import Leases
 from cluster.core.kv.ops import COMPACTED, FUTURE, NO_LEASE, NO_SPACE, KeyValue, Page, Range, Reply
 from cluster.core.types import FRAME_BYTES_MAX
@@ -58,7 +58,7 @@ class Keyspace:
 
     def get(self, key: str, revision: int = 0) -> Reply:
         """Read `key` at `revision` (0 for the latest). The reply's value is None if the key does not exist."""
-        if reason := self.unreadable(revision):
+        if reason := self.revision_error(revision):
             return self.fail(reason)
         item = self._items.get(key)
         if 0 < revision < self.revision:
@@ -100,7 +100,7 @@ class Keyspace:
             page.append(item)
         return Reply("ok", None, self.revision, body=Page(tuple(page), len(page) < len(existing), len(existing)))
 
-    def unreadable(self, revision: int) -> str:
+    def revision_error(self, revision: int) -> str:
         """Return the reason why `revision` (0 for the latest) cannot be read, or "" if it can."""
         if revision > self.revision:
             return FUTURE
@@ -118,9 +118,9 @@ class Keyspace:
         else:
             changed = KeyValue(key, value, item.create_revision, revision, item.version + 1, lease)
             if item.lease:
-                self.leases.release(item.lease, key)
+                self.leases.detach(item.lease, key)
         if lease:
-            self.leases.bind(lease, key)
+            self.leases.attach(lease, key)
         self._items[key] = changed
         self.revision = revision
         history = self.history
@@ -136,7 +136,7 @@ class Keyspace:
         if self._sorted_keys is not None:
             del self._sorted_keys[bisect_left(self._sorted_keys, key)]
         if item.lease:
-            self.leases.release(item.lease, key)
+            self.leases.detach(item.lease, key)
         self.revision = revision
         self.history.changes.append(KeyValue(key, "", 0, revision, 0))
         self.history.replaced.append(item)
@@ -148,7 +148,7 @@ class Keyspace:
         revision = self.revision + 1
         return sum([self.remove(key, revision) for key in keys])
 
-    def refusal(self, lease: int) -> str:
+    def write_error(self, lease: int) -> str:
         """Return the reason to reject a put with `lease` (0 for none), or "". This may compact the history."""
         if lease and lease not in self.leases:
             return NO_LEASE
@@ -188,12 +188,12 @@ class Keyspace:
             if change.version:
                 items[change.key] = change
         self._items = items
-        self._weight = weights(base) + weights(changes)
+        self._weight = estimate_size(base) + estimate_size(changes)
         for item in items.values():
             if item.lease:
                 if item.lease not in self.leases:
                     raise ProtocolError(f"malformed image: key {item.key!r} refers to an unknown lease")
-                self.leases.bind(item.lease, item.key)
+                self.leases.attach(item.lease, item.key)
 
 
 def _is_valid_next_change(change: KeyValue, item: KeyValue | None) -> bool:

@@ -62,10 +62,10 @@ class Leases:
         """Remove a lease and return its keys, sorted, for the caller to delete."""
         return sorted(self._leases.pop(lease).keys)
 
-    def bind(self, lease: int, key: str) -> None:
+    def attach(self, lease: int, key: str) -> None:
         self._leases[lease].keys[key] = None
 
-    def release(self, lease: int, key: str) -> None:
+    def detach(self, lease: int, key: str) -> None:
         """Detach a key that was overwritten or deleted. The lease may already have been removed."""
         if record := self._leases.get(lease):
             record.keys.pop(key, None)

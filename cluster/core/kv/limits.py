@@ -58,17 +58,17 @@ _TARGETS = ("value", "version", "create", "mod", "lease")
 _RELATIONS = ("=", "!=", "<", ">")
 
 
-def is_short(put: Put) -> bool:
+def is_small_put(put: Put) -> bool:
     """Return whether `put` can skip validation: it has no lease, and is within the limits whatever its characters."""
     return len(put.key) <= _SHORT_KEY and len(put.value) <= _SHORT_VALUE and not put.lease
 
 
-def refusal_reason(operation: Operation | Command) -> str:
+def validation_error(operation: Operation | Command) -> str:
     """Return the reason why `operation` is invalid, or "" if it is valid."""
     return _VALIDATORS[type(operation)](operation)
 
 
-def too_large(key: str, value: str) -> str:
+def size_error(key: str, value: str) -> str:
     """Return an error message if the key or value exceeds its size limit, otherwise ""."""
     if len(key) <= KEY_BYTES_MAX and len(value) <= VALUE_BYTES_MAX and key.isascii() and value.isascii():
         return ""  # fast path
@@ -85,20 +85,20 @@ def _exceeds(text: str, bytes_max: int) -> bool:
 
 
 def _check_put(put: Put) -> str:
-    reason = too_large(put.key, put.value)
+    reason = size_error(put.key, put.value)
     return reason or (_check_number(put.lease, "lease") if put.lease else "")
 
 
 def _check_cas(cas: Cas) -> str:
-    return too_large(cas.key, cas.value) or too_large("", cas.expect or "")
+    return size_error(cas.key, cas.value) or size_error("", cas.expect or "")
 
 
 def _check_get(get: Get) -> str:
-    return too_large(get.key, "") or _check_mode(get.mode) or _check_number(get.revision, "revision")
+    return size_error(get.key, "") or _check_mode(get.mode) or _check_number(get.revision, "revision")
 
 
 def _check_scan(scan: Scan) -> str:
-    return too_large(scan.prefix, "") or _check_mode(scan.mode)
+    return size_error(scan.prefix, "") or _check_mode(scan.mode)
 
 
 def _check_range(request: Range) -> str:
@@ -122,15 +122,15 @@ def _check_in_session(request: InSession) -> str:
         return "a session's sequence begins at 1 and is not below the first unanswered one"
     if request.sequence - request.unanswered >= SESSION_WINDOW:
         return f"more than {SESSION_WINDOW} writes of a session unanswered"
-    return refusal_reason(request.write)
+    return validation_error(request.write)
 
 
 def _check_stamped(stamped: Stamped) -> str:
-    return _check_number(stamped.at_us, "time") or ("" if stamped.write is None else refusal_reason(stamped.write))
+    return _check_number(stamped.at_us, "time") or ("" if stamped.write is None else validation_error(stamped.write))
 
 
 def _check_span(request: DeleteRange | Range | Watch) -> str:
-    return too_large(request.first, "") or too_large((request.end or "")[:-1], "")
+    return size_error(request.first, "") or size_error((request.end or "")[:-1], "")
 
 
 def _check_mode(mode: str) -> str:
@@ -152,7 +152,7 @@ def _check_transaction(txn: Txn) -> str:
             return reason
     for branch in (txn.then, txn.otherwise):
         for step in branch:
-            if reason := refusal_reason(step):
+            if reason := validation_error(step):
                 return reason
         if reason := _check_written_once(branch):
             return reason
@@ -166,18 +166,18 @@ def _check_compare(compare: Compare) -> str:
         return f"a comparison is of {', '.join(_TARGETS)} by {', '.join(_RELATIONS)}"
     if compare.target == "value":
         if isinstance(compare.operand, str):
-            return too_large(compare.key, compare.operand)
+            return size_error(compare.key, compare.operand)
         return "a value compares with a text"
     if isinstance(compare.operand, str):
         return f"{compare.target} compares with a number"
-    return too_large(compare.key, "") or _check_number(compare.operand, compare.target)
+    return size_error(compare.key, "") or _check_number(compare.operand, compare.target)
 
 
 def _check_written_once(branch: Sequence[TxnStep]) -> str:
     """Reject a branch that writes a key twice: a watcher could not order two changes with the same revision."""
     keys = [step.key for step in branch if isinstance(step, (Put, Delete))]
     spans = [(step.first, step.end) for step in branch if isinstance(step, DeleteRange)]
-    if len(keys) != len(dict.fromkeys(keys)) or any(span.holds(*one, key) for one in spans for key in keys):
+    if len(keys) != len(dict.fromkeys(keys)) or any(span.contains(*one, key) for one in spans for key in keys):
         return "a transaction writes a key once"
     return ""
 
@@ -196,7 +196,7 @@ def _check_number_field(key: str) -> Callable[[Any], str]:
 _VALIDATORS: dict[type, Callable[[Any], str]] = {
     Put: _check_put,
     Get: _check_get,
-    Delete: lambda delete: too_large(delete.key, ""),
+    Delete: lambda delete: size_error(delete.key, ""),
     DeleteRange: _check_span,
     Cas: _check_cas,
     Scan: _check_scan,

@@ -208,12 +208,12 @@ class Unwatch(msgspec.Struct, frozen=True, array_like=True, tag="unwatch", gc=Fa
 Read = Get | Scan | Range | TimeToLive
 SessionWrite = OpenSession | KeepSession | CloseSession | InSession
 Submitted = Write | Compact | SessionWrite
-WatchOrder = Watch | Acknowledge | Unwatch
-Operation = Read | Submitted | WatchOrder
+WatchRequest = Watch | Acknowledge | Unwatch
+Operation = Read | Submitted | WatchRequest
 
 # For `isinstance`, which is several times faster with a tuple than with a union.
 READS = (Get, Scan, Range, TimeToLive)
-WATCH_ORDERS = (Watch, Acknowledge, Unwatch)
+WATCH_REQUESTS = (Watch, Acknowledge, Unwatch)
 UNTIMED = (Put, Cas, Delete, DeleteRange, Txn, Compact)
 
 # Writes whose effect depends on time. The leader wraps them in `Stamped`.

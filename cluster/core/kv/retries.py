@@ -28,7 +28,7 @@ class NumberedWrite(msgspec.Struct, frozen=True):
     write: Write
 
 
-class Retries:
+class RetrySession:
     """One client's session and outstanding writes. It performs no I/O.
 
     While `needs_session` is true, send `open_session_request()` and pass the reply to `handle_open_reply`. For each
@@ -37,19 +37,19 @@ class Retries:
 
     def __init__(self, policy: ClientPolicy) -> None:
         self.session = 0  # 0 if no session is open
-        self.blind = policy.retry_without_session
-        self.attempts = max(_SESSIONLESS_ATTEMPTS, policy.attempts) if self.blind else policy.attempts
+        self.without_session = policy.retry_without_session
+        self.attempts = max(_SESSIONLESS_ATTEMPTS, policy.attempts) if self.without_session else policy.attempts
         self._next_sequence = 1
         self._outstanding: dict[int, NumberedWrite] = {}  # the current session's writes, by sequence number
 
     @property
     def needs_session(self) -> bool:
-        return self.attempts > 1 and not self.blind and not self.session
+        return self.attempts > 1 and not self.without_session and not self.session
 
     def open_session_request(self) -> OpenSession:
         return OpenSession()
 
-    def opened(self, reply: Reply) -> bool:
+    def handle_open_reply(self, reply: Reply) -> bool:
         """Process the reply to `open_session_request`, and return whether a session is open."""
         if reply.outcome == "ok" and isinstance(reply.body, Opened):
             self.session = reply.body.session
@@ -57,7 +57,7 @@ class Retries:
             self._outstanding.clear()
         return bool(self.session)
 
-    def expired(self, numbered: NumberedWrite) -> None:
+    def mark_expired(self, numbered: NumberedWrite) -> None:
         """Record that this write's session has expired, so that the next write opens a new one."""
         if numbered.session == self.session:
             self.session = 0
@@ -69,14 +69,14 @@ class Retries:
         self._outstanding[numbered.number] = numbered
         return numbered
 
-    def ask(self, numbered: NumberedWrite) -> Write | InSession:
+    def build_request(self, numbered: NumberedWrite) -> Write | InSession:
         """Return the request to send for any attempt of this write."""
         if not numbered.session:
             return numbered.write
         unanswered = min(self._outstanding) if numbered.session == self.session else numbered.number
         return InSession(numbered.session, numbered.number, min(unanswered, numbered.number), numbered.write)
 
-    def settle(self, numbered: NumberedWrite) -> None:
+    def finish(self, numbered: NumberedWrite) -> None:
         """Mark a write as finished, because its outcome is known or the client has given up."""
         if self._outstanding.get(numbered.number) is numbered:
             del self._outstanding[numbered.number]

@@ -89,7 +89,7 @@ class Sessions:
         """Return the time at which the next session expires if it stays idle."""
         return min((state.active_us + SESSION_TTL_US for state in self._sessions.values()), default=None)
 
-    def once(self, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
+    def execute_once(self, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
         """Execute a write through `perform`, or return its cached reply if it is a duplicate."""
         state = self.touch(asked.session, now_us, index)
         if state is None:

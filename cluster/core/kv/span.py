@@ -30,7 +30,7 @@ def _successor(point: int) -> str:
     return chr(_AFTER_SURROGATES if point == _BEFORE_SURROGATES else point + 1)
 
 
-def holds(first: str, end: str | None, key: str) -> bool:
+def contains(first: str, end: str | None, key: str) -> bool:
     return first <= key and (end is None or key < end)
 
 

@@ -12,11 +12,11 @@ from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, Protocol
 from zlib import crc32
 
-from cluster.core.errors import UNDECODABLE, LawBroken
+from cluster.core.errors import UNDECODABLE, InvariantViolation
 from cluster.core.kv import image
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX, STORE_CHARS_MAX, Keyspace
 from cluster.core.kv.leases import LEASES_MAX
-from cluster.core.kv.limits import refusal_reason
+from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import (
     COMPACTED,
     FUTURE,
@@ -105,7 +105,7 @@ class Store(Keyspace):
         Append (index, term, digest) to `marks` for every index that is a multiple of `MARK_EVERY`.
         """
         if first != self.applied + 1:
-            raise LawBroken("entries apply in order, once", f"got entry {first} after applying {self.applied}")
+            raise InvariantViolation("entries apply in order, once", f"got entry {first} after applying {self.applied}")
         replies: list[Reply] = []
         add_reply = replies.append
         decode = decode_command
@@ -139,7 +139,7 @@ class Store(Keyspace):
     def _validate_and_execute(self, command: Command | None) -> Reply:
         if command is None:
             return Reply("ok", None, self.revision)
-        if reason := refusal_reason(command):
+        if reason := validation_error(command):
             return self.fail(reason)
         return self._execute(command)
 
@@ -150,7 +150,7 @@ class Store(Keyspace):
         return Reply("fail", None, self.revision, error=error)
 
     def _put(self, put: Put) -> Reply:
-        if (self._weight > self._weight_due or put.lease) and (reason := self.refusal(put.lease)):
+        if (self._weight > self._weight_due or put.lease) and (reason := self.write_error(put.lease)):
             return self.fail(reason)
         revision = self.revision + 1
         self.write(put.key, put.value, put.lease, revision)
@@ -227,7 +227,7 @@ class Store(Keyspace):
         return Reply("ok", None, self.revision) if self.sessions.end(close.session) else self.fail(NO_SESSION)
 
     def _in_session(self, once: InSession) -> Reply:
-        return self.sessions.once(once, self.time_us, self.applied, self._execute)
+        return self.sessions.execute_once(once, self.time_us, self.applied, self._execute)
 
     # ---- reads ------------------------------------------------------------------------------------------------------
 
@@ -238,7 +238,7 @@ class Store(Keyspace):
         if isinstance(read, Scan):
             return self.scan(read.prefix, read.limit)
         if isinstance(read, Range):
-            if reason := self.unreadable(read.revision):
+            if reason := self.revision_error(read.revision):
                 return self.fail(reason)
             return self.page(read, REPLY_CHARS_MAX)
         return self._time_to_live(read, now_us)

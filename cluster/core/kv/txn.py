@@ -55,9 +55,9 @@ def _compare_values(left: str | int, relation: str, right: str | int) -> bool:
 
 def _precheck_steps(store: Keyspace, steps: tuple[TxnStep, ...]) -> str:
     for step in steps:
-        if isinstance(step, Put) and (reason := store.refusal(step.lease)):
+        if isinstance(step, Put) and (reason := store.write_error(step.lease)):
             return reason
-        if isinstance(step, Range) and (reason := store.unreadable(step.revision)):
+        if isinstance(step, Range) and (reason := store.revision_error(step.revision)):
             return reason
     return ""
 

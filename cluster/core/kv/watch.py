@@ -24,7 +24,7 @@ BATCH_CHANGES_MAX = 256
 BATCH_CHARS_MAX = 256 * 1024
 LAG_REVISIONS_MAX = 4_096
 # Maximum changes scanned per watcher and call, so that a watch from an old revision does not block the node.
-LOOK_MAX = 4_096
+SCAN_CHANGES_MAX = 4_096
 
 
 class Watcher(msgspec.Struct):
@@ -92,7 +92,7 @@ class Watches:
         history = store.history
         if watcher.next < history.dropped:
             return
-        stop = min(history.end, watcher.next + LOOK_MAX)
+        stop = min(history.end, watcher.next + SCAN_CHANGES_MAX)
         while watcher.credit and watcher.next < stop:
             batch = _next_batch(watcher, store, stop)
             if batch:
@@ -111,7 +111,7 @@ def _next_batch(watcher: Watcher, store: Keyspace, stop: int) -> list[KeyValue]:
     for number in range(watcher.next, stop):
         change = changes[number - dropped]
         watcher.next = number + 1
-        if change.mod_revision >= watcher.revision and span.holds(watcher.first, watcher.end, change.key):
+        if change.mod_revision >= watcher.revision and span.contains(watcher.first, watcher.end, change.key):
             batch.append(change)
             chars += len(change.key) + len(change.value)
             if len(batch) >= BATCH_CHANGES_MAX or chars >= BATCH_CHARS_MAX:

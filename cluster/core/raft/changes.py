@@ -11,11 +11,11 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.core.errors import NotNow, UsageError
+from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.raft.membership import Membership, encode_membership, next_configuration
 from cluster.core.raft.messages import Entry, EntryKind, TimeoutNow
 from cluster.core.raft.progress import REPLICATE
-from cluster.core.raft.ready import Change, MembershipChanged, Transfer
+from cluster.core.raft.ready import ChangeMembership, MembershipChanged, TransferLeadership
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.replication import notify_removed, replicate
 from cluster.core.raft.roles import RoleEvent
@@ -24,32 +24,32 @@ from cluster.core.raft.terms import become_follower
 from cluster.core.types import NODES_MAX, Micros, Role, sorted_by_number
 
 
-def on_change(s: RaftState, change: Change, now: Micros) -> None:
+def on_change(s: RaftState, change: ChangeMembership, now: Micros) -> None:
     """Start a membership change, or reject it without appending anything."""
-    s.ready.refused = why_refuse_change(s, change)
+    s.ready.refused = change_rejection_reason(s, change)
     if not s.ready.refused:
         s.ready.accepted = (s.log.last_index + 1, s.term)
         _append_configuration(s, _first_configuration(s, change), now)
 
 
-def check(s: RaftState, request: Change | Transfer) -> None:
+def check_request(s: RaftState, request: ChangeMembership | TransferLeadership) -> None:
     """Raise `UsageError` if the request is invalid, or `TemporarilyUnavailable` if a retry may succeed."""
     if s.role is not Role.LEADER:
-        raise NotNow("not leader")
-    if isinstance(request, Change):
-        if reason := why_refuse_change(s, request):
-            raise UsageError(reason) if why_never_possible(s.config, request) else NotNow(reason)
-    elif not s.config.votes(request.target):
+        raise TemporarilyUnavailable("not leader")
+    if isinstance(request, ChangeMembership):
+        if reason := change_rejection_reason(s, request):
+            raise UsageError(reason) if invalid_change_reason(s.config, request) else TemporarilyUnavailable(reason)
+    elif not s.config.is_voter(request.target):
         raise UsageError(f"{request.target} is not a voter")
 
 
-def why_refuse_change(s: RaftState, change: Change) -> str:
+def change_rejection_reason(s: RaftState, change: ChangeMembership) -> str:
     """Return the reason why `change` cannot start at the moment, or "" if it can."""
     if s.role is not Role.LEADER:
         return "not leader"
-    if s.handover is not None:
-        return f"leadership transfer to {s.handover.target} in progress"
-    if reason := why_never_possible(s.config, change):
+    if s.transfer is not None:
+        return f"leadership transfer to {s.transfer.target} in progress"
+    if reason := invalid_change_reason(s.config, change):
         return reason
     if s.policy.overlapping_changes:
         return ""
@@ -60,9 +60,9 @@ def why_refuse_change(s: RaftState, change: Change) -> str:
     return ""
 
 
-def why_never_possible(config: Membership, change: Change) -> str:
+def invalid_change_reason(config: Membership, change: ChangeMembership) -> str:
     """Return the reason why `change` is invalid for `config` regardless of timing, or "" if it is valid."""
-    voters, learners = target(config, change)
+    voters, learners = target_membership(config, change)
     if not voters:
         return "the cluster needs at least one voter"
     if len({*voters, *learners}) > NODES_MAX:
@@ -72,7 +72,7 @@ def why_never_possible(config: Membership, change: Change) -> str:
     return ""
 
 
-def target(config: Membership, change: Change) -> tuple[set[str], set[str]]:
+def target_membership(config: Membership, change: ChangeMembership) -> tuple[set[str], set[str]]:
     """Return the final (voters, learners) after `change`, merged with any change whose new nodes are catching up."""
     waiting = {*config.goal} - {*config.voters}
     voters = {*config.goal} or {*config.voters}
@@ -111,10 +111,10 @@ def _promote_learners(s: RaftState, now: Micros) -> None:
         )
 
 
-def _first_configuration(s: RaftState, change: Change) -> Membership:
+def _first_configuration(s: RaftState, change: ChangeMembership) -> Membership:
     """Return the first configuration to append for `change`."""
     config = s.config
-    voters, learners = target(config, change)
+    voters, learners = target_membership(config, change)
     if s.policy.overlapping_changes:  # injected bug: go straight to the final configuration
         return Membership(tuple(sorted_by_number(voters)), (), tuple(sorted_by_number(learners)))
     if all(node in config.voters or _caught_up(s, node) for node in voters):
@@ -128,7 +128,7 @@ def _caught_up(s: RaftState, node: str) -> bool:
     """Return whether `node` has every entry that the leader had at its last heartbeat."""
     progress = s.progress.get(node)
     return node == s.node or (
-        progress is not None and progress.state == REPLICATE and progress.match_index >= s.beat_index
+        progress is not None and progress.state == REPLICATE and progress.match_index >= s.broadcast_index
     )
 
 
@@ -146,7 +146,7 @@ def _append_configuration(s: RaftState, config: Membership, now: Micros) -> None
 
 def _step_down_after_removal(s: RaftState, now: Micros) -> None:
     """Step down after being removed. Send `TimeoutNow` to the most up-to-date voter to avoid an election timeout."""
-    successor = max(s.electors, key=lambda node: s.progress[node].match_index, default=None)
+    successor = max(s.other_voters, key=lambda node: s.progress[node].match_index, default=None)
     if successor is not None:
         s.send(successor, TimeoutNow(s.term))
     become_follower(s, RoleReason(RoleEvent.DEPARTED), now)

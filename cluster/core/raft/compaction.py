@@ -15,7 +15,7 @@ from cluster.core.raft.messages import Entry, Snapshot
 _data = attrgetter("data")
 
 
-class Compaction:
+class SnapshotTrigger:
     """Counts the entries and bytes applied since the latest snapshot, and sets `due` when another is needed."""
 
     __slots__ = ("_bytes", "_every", "_index", "_size_bytes", "due")
@@ -34,7 +34,7 @@ class Compaction:
         self._bytes = 0
         self.due = False
 
-    def applied(self, entries: Sequence[Entry], last_index: int) -> None:
+    def record_applied(self, entries: Sequence[Entry], last_index: int) -> None:
         """Count newly applied `entries`, which end at `last_index`."""
         self._bytes += sum(map(len, map(_data, entries)))
         self.due = last_index - self._index >= self._every and self._bytes >= self._size_bytes

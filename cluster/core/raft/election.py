@@ -9,22 +9,22 @@ Invariants:
 from __future__ import annotations
 
 from cluster.core.raft.descriptions import describe_vote
-from cluster.core.raft.messages import RequestVote, TimeoutNow, Vote
+from cluster.core.raft.messages import RequestVote, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import Outcome, vote_result
 from cluster.core.raft.ready import VoteDecided, VoteHeard
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.replication import become_leader
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.raft.state import RaftState
-from cluster.core.raft.terms import become_follower, refuse_vote, why_leader_still_lives
+from cluster.core.raft.terms import become_follower, find_blocking_lease, reject_vote
 from cluster.core.raft.wire_text import encode_vote_reason
 from cluster.core.types import MS, Micros, NodeId, Role
 
 
-def on_silence(s: RaftState, now: Micros) -> None:
+def on_election_timeout(s: RaftState, now: Micros) -> None:
     """Start a PreVote or an election after an election timeout."""
     s.reset_election_timer(now)
-    if not s.may_lead or s.mailbox.stalled(now, s.policy.storage_stall_us):
+    if not s.may_campaign or s.storage.is_stalled(now, s.policy.storage_stall_us):
         return  # non-voters do not campaign, and a node with a stalled disk could not persist its own vote
     timeout_ms = s.policy.election_min_us // MS
     if s.policy.pre_vote:
@@ -35,9 +35,9 @@ def on_silence(s: RaftState, now: Micros) -> None:
 
 def begin_pre_vote(s: RaftState, reason: RoleReason, now: Micros) -> None:
     """Request pre-votes without incrementing the term, so that a node that cannot win does not disrupt the cluster."""
-    s.turn(reason)
+    s.transition(reason)
     s.votes = {s.node: True}
-    for peer in s.electors:
+    for peer in s.other_voters:
         s.send(peer, RequestVote(s.term + 1, s.log.last_index, s.log.last_term, pre=True))
     count_votes(s, now)
 
@@ -48,28 +48,28 @@ def campaign(s: RaftState, reason: RoleReason, now: Micros, *, transfer: bool) -
     s.vote = s.node
     s.votes = {}
     s.reset_election_timer(now)
-    s.turn(reason)
-    for peer in s.electors:
+    s.transition(reason)
+    for peer in s.other_voters:
         s.send(peer, RequestVote(s.term, s.log.last_index, s.log.last_term, transfer=transfer))
-    s.send(s.node, Vote(s.term, True))
+    s.send(s.node, RequestVoteResponse(s.term, True))
 
 
 def on_request_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micros) -> None:
     """Grant or reject a vote request for the current term, or a PreVote request."""
     reason = decide_vote(s, candidate, message, now)
     if reason.code is not VoteRule.LOG_UP_TO_DATE:
-        refuse_vote(s, candidate, message, reason)
+        reject_vote(s, candidate, message, reason)
         return
     s.ready.events.append(VoteDecided(candidate, message.term, message.pre, True, describe_vote(reason), reason))
     if not message.pre:
         s.vote = candidate
         s.reset_election_timer(now)
-    s.send(candidate, Vote(message.term, True, message.pre, encode_vote_reason(reason)))
+    s.send(candidate, RequestVoteResponse(message.term, True, message.pre, encode_vote_reason(reason)))
 
 
 def decide_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micros) -> VoteReason:
     """Return the first rule that decides this request: lease, then earlier vote, then log."""
-    if message.pre and (lease := why_leader_still_lives(s, message, now)) is not None:
+    if message.pre and (lease := find_blocking_lease(s, message, now)) is not None:
         return lease
     if message.term == s.term:
         if s.vote is not None and s.vote != candidate:
@@ -79,15 +79,19 @@ def decide_vote(s: RaftState, candidate: NodeId, message: RequestVote, now: Micr
         if message.pre:
             return VoteReason(VoteRule.TERM_STARTED, term=s.term)
         # A leader's lease outlives its term: this term may have started here without an elected leader.
-        if s.vote is None and (lease := why_leader_still_lives(s, message, now)) is not None:
+        if s.vote is None and (lease := find_blocking_lease(s, message, now)) is not None:
             return lease
-    rule = VoteRule.LOG_BEHIND if s.log.newer_than(message.last_index, message.last_term) else VoteRule.LOG_UP_TO_DATE
+    rule = (
+        VoteRule.LOG_BEHIND
+        if s.log.is_more_up_to_date(message.last_index, message.last_term)
+        else VoteRule.LOG_UP_TO_DATE
+    )
     return VoteReason(
         rule, candidate_log=(message.last_index, message.last_term), voter_log=(s.log.last_index, s.log.last_term)
     )
 
 
-def on_vote(s: RaftState, voter: NodeId, message: Vote, now: Micros) -> None:
+def on_vote_response(s: RaftState, voter: NodeId, message: RequestVoteResponse, now: Micros) -> None:
     """Count a vote if it belongs to the current election or PreVote."""
     if message.pre != (s.role is Role.PRECANDIDATE) or s.role not in (Role.PRECANDIDATE, Role.CANDIDATE):
         return
@@ -110,10 +114,10 @@ def count_votes(s: RaftState, now: Micros) -> None:
 
 
 def _voters_by_response(s: RaftState, *, granted: bool) -> tuple[NodeId, ...]:
-    return tuple([voter for voter in s.config.everyone if s.votes.get(voter) is granted])
+    return tuple([voter for voter in s.config.members if s.votes.get(voter) is granted])
 
 
 def on_timeout_now(s: RaftState, sender: NodeId, message: TimeoutNow, now: Micros) -> None:
     """Start an election immediately for a leadership transfer, bypassing PreVote and leader leases."""
-    if s.role is Role.FOLLOWER and s.may_lead and not s.mailbox.stalled(now, s.policy.storage_stall_us):
+    if s.role is Role.FOLLOWER and s.may_campaign and not s.storage.is_stalled(now, s.policy.storage_stall_us):
         campaign(s, RoleReason(RoleEvent.HANDED_OVER, (sender,)), now, transfer=True)

@@ -8,10 +8,10 @@ from __future__ import annotations
 import msgspec
 
 from cluster.core.raft.messages import RaftMessage, Snapshot
-from cluster.core.types import SNAPSHOT_PIECE_BYTES, SNAPSHOT_PIECES_MAX, Micros, NodeId
+from cluster.core.types import SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_MAX, Micros, NodeId
 
 
-class Write(msgspec.Struct, gc=False):
+class PendingWrite(msgspec.Struct, gc=False):
     """A `Persist` in flight. When it completes, the log is durable up to index `covers`."""
 
     token: int
@@ -59,24 +59,24 @@ class SnapshotStream(msgspec.Struct):
     asked_seq: int = 0
     asked_sent: int = 0
 
-    def asked(self, seq: int) -> None:
+    def record_heartbeat(self, seq: int) -> None:
         """Record that heartbeat `seq` requested the follower's offset."""
         self.asked_seq = seq
         self.asked_sent = self.sent
 
-    def answered(self, held: int, seq: int) -> None:
+    def record_response(self, held: int, seq: int) -> None:
         """Record the follower's offset, and resume from it if a chunk was lost."""
         self.held = held
         if held > self.sent or (seq >= self.asked_seq and held < self.asked_sent):
             self.sent = held
 
-    def next_piece(self) -> tuple[int, bytes] | None:
+    def next_chunk(self) -> tuple[int, bytes] | None:
         """Return the next chunk as (offset, data), or None if everything was sent or the window is full."""
         data = self.snapshot.data
-        if self.sent >= len(data) or self.sent - self.held >= SNAPSHOT_PIECES_MAX * SNAPSHOT_PIECE_BYTES:
+        if self.sent >= len(data) or self.sent - self.held >= SNAPSHOT_CHUNKS_MAX * SNAPSHOT_CHUNK_BYTES:
             return None
         offset = self.sent
-        piece = data[offset : offset + SNAPSHOT_PIECE_BYTES]
+        piece = data[offset : offset + SNAPSHOT_CHUNK_BYTES]
         self.sent += len(piece)
         return offset, piece
 
@@ -89,7 +89,7 @@ class IncomingSnapshot(msgspec.Struct):
     data: bytearray
 
 
-class Handover(msgspec.Struct):
+class LeadershipTransfer(msgspec.Struct):
     """A leadership transfer in progress (thesis §3.10). `told` is set once `TimeoutNow` has been sent to the target."""
 
     target: NodeId

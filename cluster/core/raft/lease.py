@@ -28,15 +28,15 @@ def lease_us(policy: RaftPolicy) -> Micros:
     return policy.election_min_us * 9 // 10
 
 
-def holds(s: RaftState, now: Micros) -> bool:
+def is_valid(s: RaftState, now: Micros) -> bool:
     """Return whether this leader's lease is valid, so that it may serve reads locally."""
-    if s.offered or not s.policy.check_quorum or s.commit < s.noop_index:
+    if s.timeout_now_sent or not s.policy.check_quorum or s.commit < s.noop_index:
         return False
-    sent_us = answered_us(s.beats, s.quorum_seq())
-    return not s.electors or (sent_us is not None and now < sent_us + lease_us(s.policy))
+    sent_us = broadcast_time_us(s.broadcast_times, s.quorum_seq())
+    return not s.other_voters or (sent_us is not None and now < sent_us + lease_us(s.policy))
 
 
-def answered_us(beats: deque[tuple[int, Micros]], seq: int) -> Micros | None:
+def broadcast_time_us(beats: deque[tuple[int, Micros]], seq: int) -> Micros | None:
     """Return the send time of broadcast `seq`, or None if it is unknown. Drop earlier broadcasts from `beats`."""
     while beats and beats[0][0] < seq:
         beats.popleft()

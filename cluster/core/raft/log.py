@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from itertools import accumulate
 from operator import attrgetter
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.raft.messages import Entry
 from cluster.core.types import APPEND_BYTES_MAX, APPEND_ENTRIES_MAX
 
@@ -73,7 +73,9 @@ class Log:
         """Delete the entry at `from_index` and all later entries."""
         if not self.first_index <= from_index <= self.last_index:
             held = f"{self.first_index}..{self.last_index}"
-            raise LawBroken("truncation stays inside the log", f"cannot truncate at {from_index}: the log holds {held}")
+            raise InvariantViolation(
+                "truncation stays inside the log", f"cannot truncate at {from_index}: the log holds {held}"
+            )
         self._runs_cache = None
         del self._entries[from_index - self.first_index :]
         runs = bisect_left(self._run_starts, from_index)
@@ -118,12 +120,12 @@ class Log:
         if index == self.first_index - 1:
             return self.base_term
         if not self.first_index <= index < self.last_index:
-            raise LawBroken(
+            raise InvariantViolation(
                 "only held entries have terms", f"index {index} is not in {self.first_index}..{self.last_index}"
             )
         return self._entries[index - self.first_index].term
 
-    def holds(self, index: int, term: int) -> bool:
+    def matches(self, index: int, term: int) -> bool:
         """Return whether the log has an entry with this index and term: the AppendEntries consistency check (§5.3)."""
         if index == self.last_index:
             return term == self.last_term
@@ -164,7 +166,7 @@ class Log:
         """Return the entries from `first` to `last`, inclusive."""
         return self._entries[first - self.first_index : last + 1 - self.first_index]
 
-    def sendable(self, first: int) -> tuple[Entry, ...]:
+    def next_batch(self, first: int) -> tuple[Entry, ...]:
         """Return as many entries from `first` as fit in one AppendEntries, and at least one if any exists."""
         start = first - self.first_index
         chunk = self._entries[start : start + APPEND_ENTRIES_MAX]
@@ -173,7 +175,7 @@ class Log:
             del chunk[max(1, bisect_right(sizes, APPEND_BYTES_MAX)) :]
         return tuple(chunk)
 
-    def newer_than(self, last_index: int, last_term: int) -> bool:
+    def is_more_up_to_date(self, last_index: int, last_term: int) -> bool:
         """Return whether this log is more up to date than one that ends at (`last_index`, `last_term`) (§5.4.1)."""
         return (self.last_term, self.last_index) > (last_term, last_index)
 

@@ -16,70 +16,70 @@ import msgspec
 
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft import lease
-from cluster.core.raft.changes import advance_change, check, on_change
-from cluster.core.raft.election import on_request_vote, on_silence, on_timeout_now, on_vote
-from cluster.core.raft.in_flight import Handover, HeldMessage
+from cluster.core.raft.changes import advance_change, check_request, on_change
+from cluster.core.raft.election import on_election_timeout, on_request_vote, on_timeout_now, on_vote_response
+from cluster.core.raft.in_flight import HeldMessage, LeadershipTransfer
 from cluster.core.raft.log import Log
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import (
-    Append,
-    Appended,
+    AppendEntries,
+    AppendEntriesResponse,
     Entry,
     HardState,
-    Install,
-    Installing,
+    InstallSnapshot,
+    InstallSnapshotResponse,
     RequestVote,
+    RequestVoteResponse,
     Snapshot,
     TimeoutNow,
-    Vote,
 )
 from cluster.core.raft.ready import (
-    AskRead,
-    Change,
+    ChangeMembership,
     Compact,
     Froze,
     Persist,
     Persisted,
     Propose,
     RaftInput,
+    ReadIndex,
     ReadReady,
-    ReadRefused,
+    ReadRejected,
     Ready,
     Received,
     StorageStalled,
     Tick,
-    Transfer,
+    TransferLeadership,
 )
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.replication import (
     advance_commit,
+    advance_transfer,
     broadcast,
-    hand_over,
-    on_append,
-    on_appended,
-    on_installing,
+    on_append_entries,
+    on_append_entries_response,
+    on_install_snapshot_response,
     propose,
     replicate,
 )
 from cluster.core.raft.roles import RoleEvent
-from cluster.core.raft.snapshots import on_compact, on_install
+from cluster.core.raft.snapshots import on_compact, on_install_snapshot
 from cluster.core.raft.state import RaftState
 from cluster.core.raft.terms import apply_term_rules, become_follower
 from cluster.core.raft.wire_text import NOT_LEADER
-from cluster.core.types import MS, Dice, Micros, NodeId, Role
+from cluster.core.types import MS, Micros, NodeId, Rng, Role
 
 # The deadline of a non-voter, which has no election timeout.
 NEVER: Micros = 1 << 62
 # Maximum entries applied per step, so that a node stays responsive while it replays a long log.
 APPLY_MAX = 4_096
 
-MESSAGES: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
+MESSAGE_HANDLERS: dict[type, Callable[[RaftState, NodeId, Any, Micros], None]] = {
     RequestVote: on_request_vote,
-    Vote: on_vote,
-    Append: on_append,
-    Appended: on_appended,
-    Install: on_install,
-    Installing: on_installing,
+    RequestVoteResponse: on_vote_response,
+    AppendEntries: on_append_entries,
+    AppendEntriesResponse: on_append_entries_response,
+    InstallSnapshot: on_install_snapshot,
+    InstallSnapshotResponse: on_install_snapshot_response,
     TimeoutNow: on_timeout_now,
 }
 
@@ -97,7 +97,7 @@ class Raft:
         node: NodeId,
         voters: Sequence[NodeId],
         policy: RaftPolicy,
-        dice: Dice,
+        dice: Rng,
         *,
         hard: HardState = HardState(),
         entries: Sequence[Entry] = (),
@@ -127,7 +127,7 @@ class Raft:
         if s.election_due_us is None:
             s.reset_election_timer(now)
             if s.restarted:
-                s.leader_heard_us = now
+                s.leader_contact_us = now
             elif s.policy.first_election_us:
                 s.election_due_us = now + s.policy.first_election_us
         if type(input) is Received:  # the most frequent input
@@ -136,9 +136,9 @@ class Raft:
             sender = input.sender
             message = input.message
             if sender != s.node and (message.term == s.term or apply_term_rules(s, sender, message, now)):
-                MESSAGES[type(message)](s, sender, message, now)
+                MESSAGE_HANDLERS[type(message)](s, sender, message, now)
         else:
-            INPUTS[type(input)](s, input, now)
+            INPUT_HANDLERS[type(input)](s, input, now)
         _finish_step(s, ready, now)
         self.due_us = _due_us(s)
         return ready
@@ -147,9 +147,9 @@ class Raft:
         """Return the time at which the next `Tick` is due."""
         return self.due_us
 
-    def check(self, wish: Change | Transfer) -> None:
+    def check(self, wish: ChangeMembership | TransferLeadership) -> None:
         """Raise `UsageError` if the request is invalid, or `TemporarilyUnavailable` if a retry may succeed."""
-        check(self.state, wish)
+        check_request(self.state, wish)
 
     # ---- read-only accessors -------------------------------------------------------------------------------------
 
@@ -177,7 +177,7 @@ class Raft:
     @property
     def applied_index(self) -> int:
         """The last index that was returned to the caller to be applied."""
-        return self.state.handed
+        return self.state.applied
 
     @property
     def last_index(self) -> int:
@@ -186,7 +186,7 @@ class Raft:
     @property
     def durable_index(self) -> int:
         """The last index that is durable on this node's disk."""
-        return self.state.mailbox.durable_index
+        return self.state.storage.durable_index
 
     @property
     def log(self) -> Log:
@@ -210,7 +210,7 @@ class Raft:
     def may_compact(self, index: int) -> bool:
         """Return whether `index` is committed and newer than the snapshot, and no snapshot is being written."""
         s = self.state
-        return self.snapshot_index < index <= s.commit and not s.mailbox.is_write_pending(s.snapshot_token)
+        return self.snapshot_index < index <= s.commit and not s.storage.is_write_pending(s.snapshot_token)
 
     @property
     def reads_waiting(self) -> int:
@@ -228,7 +228,7 @@ class Raft:
 
     def quorum_age_us(self, now: Micros) -> Micros:
         """Return the time since a quorum last responded, or -1 if this node is not the leader."""
-        return now - self.state.quorum_heard_us(now) if self.state.role is Role.LEADER else -1
+        return now - self.state.quorum_contact_us(now) if self.state.role is Role.LEADER else -1
 
     def election_in_us(self, now: Micros) -> Micros:
         """Return the time until the election timeout, or -1 on a leader."""
@@ -237,7 +237,7 @@ class Raft:
 
     def disk_busy_us(self, now: Micros) -> Micros:
         """Return the age of the oldest write in flight, or 0 if there is none."""
-        oldest = self.state.mailbox.oldest_us()
+        oldest = self.state.storage.oldest_us()
         return 0 if oldest is None else now - oldest
 
 
@@ -248,60 +248,60 @@ def _on_tick(s: RaftState, input: Tick, now: Micros) -> None:
     if s.role is Role.LEADER:
         _tick_as_leader(s, now)
     elif s.election_due_us is not None and now >= s.election_due_us:
-        on_silence(s, now)
+        on_election_timeout(s, now)
 
 
 def _tick_as_leader(s: RaftState, now: Micros) -> None:
     """Step down if the disk has stalled or the quorum is lost. Otherwise send a heartbeat if one is due."""
-    if s.mailbox.stalled(now, s.policy.storage_stall_us):
-        since = now - (s.mailbox.oldest_us() or now)
+    if s.storage.is_stalled(now, s.policy.storage_stall_us):
+        since = now - (s.storage.oldest_us() or now)
         s.ready.events.append(StorageStalled(since))
         become_follower(s, RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=since // MS), now)
         return
-    silence = now - s.quorum_heard_us(now)
+    silence = now - s.quorum_contact_us(now)
     if s.policy.check_quorum and silence >= s.policy.election_max_us:
         become_follower(s, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence // MS), now)
         return
-    if s.handover is not None and now >= s.handover.until_us:
-        s.handover = None  # the transfer timed out: accept proposals again
+    if s.transfer is not None and now >= s.transfer.until_us:
+        s.transfer = None  # the transfer timed out: accept proposals again
     if now >= s.heartbeat_due_us:
         broadcast(s, now)
 
 
 def _on_persisted(s: RaftState, input: Persisted, now: Micros) -> None:
-    for held in s.mailbox.done(input.token):
+    for held in s.storage.complete(input.token):
         _send_held_message(s, held, now)
-    if s.role is Role.LEADER and s.mailbox.durable_index > s.commit:
+    if s.role is Role.LEADER and s.storage.durable_index > s.commit:
         advance_commit(s, now)
 
 
 def _send_held_message(s: RaftState, held: HeldMessage, now: Micros) -> None:
     if held.to != s.node:
         s.ready.sends.append((held.to, held.message))
-    elif isinstance(held.message, Vote):
-        on_vote(s, s.node, held.message, now)  # the candidate's own vote has become durable
+    elif isinstance(held.message, RequestVoteResponse):
+        on_vote_response(s, s.node, held.message, now)  # the candidate's own vote has become durable
 
 
 def _on_propose(s: RaftState, input: Propose, now: Micros) -> None:
     propose(s, input.batch, now)
 
 
-def _on_read_index(s: RaftState, input: AskRead, now: Micros) -> None:
+def _on_read_index(s: RaftState, input: ReadIndex, now: Micros) -> None:
     if s.role is not Role.LEADER:
-        s.ready.reads.append(ReadRefused(input.context, NOT_LEADER))
-    elif s.policy.serve_reads_locally or (input.lease and lease.holds(s, now)):
+        s.ready.reads.append(ReadRejected(input.context, NOT_LEADER))
+    elif s.policy.serve_reads_locally or (input.lease and lease.is_valid(s, now)):
         s.ready.reads.append(ReadReady(input.context, s.commit))
     else:
-        s.reads.ask(input.context)
+        s.reads.add(input.context)
         if s.commit >= s.noop_index and s.reads.wants_broadcast():
             broadcast(s, now)
 
 
-def _on_transfer(s: RaftState, input: Transfer, now: Micros) -> None:
-    if s.role is Role.LEADER and input.target in s.electors:
-        s.handover = Handover(input.target, now + s.policy.transfer_timeout_us)
+def _on_transfer(s: RaftState, input: TransferLeadership, now: Micros) -> None:
+    if s.role is Role.LEADER and input.target in s.other_voters:
+        s.transfer = LeadershipTransfer(input.target, now + s.policy.transfer_timeout_us)
         replicate(s, now)
-        hand_over(s)
+        advance_transfer(s)
 
 
 def _on_pause(s: RaftState, input: Froze, now: Micros) -> None:
@@ -314,17 +314,17 @@ def _on_pause(s: RaftState, input: Froze, now: Micros) -> None:
         for progress in s.progress.values():
             progress.acked_us = now
         s.confirm_seq = s.seq + 1
-        s.reads.ask_again()
+        s.reads.requeue()
         broadcast(s, now)
 
 
-INPUTS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
+INPUT_HANDLERS: dict[type, Callable[[RaftState, Any, Micros], None]] = {
     Tick: _on_tick,
     Persisted: _on_persisted,
     Propose: _on_propose,
-    AskRead: _on_read_index,
-    Transfer: _on_transfer,
-    Change: on_change,
+    ReadIndex: _on_read_index,
+    TransferLeadership: _on_transfer,
+    ChangeMembership: on_change,
     Froze: _on_pause,
     Compact: on_compact,
 }
@@ -337,40 +337,40 @@ def _finish_step(s: RaftState, ready: Ready, now: Micros) -> None:
     """Fill `ready` with the step's disk write, the messages that can be sent, and newly committed entries."""
     if s.change_pending and s.role is Role.LEADER:
         advance_change(s, now)
-    mailbox = s.mailbox
-    known = mailbox.handed_out
+    mailbox = s.storage
+    known = mailbox.submitted_hard_state
     changed = s.term != known.term or s.vote != known.vote
     if changed or s.unsaved_from is not None or s.unsaved_snapshot is not None:
         _persist(s, HardState(s.term, s.vote) if changed else None, now)
     if s.messages:
-        if mailbox.vouched:
+        if mailbox.hard_state_durable:
             ready.sends += s.messages
         else:
             mailbox.hold_all(s.messages)
         s.messages = []
     if s.deferred:
         _send_or_defer(s, ready)
-    if s.handed < s.commit or s.policy.apply_before_commit:
+    if s.applied < s.commit or s.policy.apply_before_commit:
         _collect_committed(s, ready)
 
 
 def _due_us(s: RaftState) -> Micros:
     """Return the time at which the next `Tick` is due."""
-    if s.election_due_us is None or s.handed < s.commit:
+    if s.election_due_us is None or s.applied < s.commit:
         return 0
     if s.role is not Role.LEADER:
-        return s.election_due_us if s.has_vote or s.may_lead else NEVER
+        return s.election_due_us if s.is_voter or s.may_campaign else NEVER
     due_us = s.heartbeat_due_us
-    writes = s.mailbox.writes
+    writes = s.storage.writes
     if writes and writes[0].since_us + s.policy.storage_stall_us < due_us:
         due_us = writes[0].since_us + s.policy.storage_stall_us
-    return due_us if s.handover is None else min(due_us, s.handover.until_us)
+    return due_us if s.transfer is None else min(due_us, s.transfer.until_us)
 
 
 def _persist(s: RaftState, hard: HardState | None, now: Micros) -> None:
     last = s.log.last_index
     first = s.unsaved_from if s.unsaved_from is not None else last + 1
-    token = s.mailbox.post(hard, last, now)
+    token = s.storage.submit(hard, last, now)
     persist = Persist(token, hard, s.truncated_from, first, tuple(s.log.slice(first, last)), None, False, 0, s.commit)
     s.ready.persist = persist if s.unsaved_snapshot is None else _with_snapshot(s, persist)
     s.truncated_from = s.unsaved_from = s.unsaved_snapshot = None
@@ -385,7 +385,7 @@ def _with_snapshot(s: RaftState, persist: Persist) -> Persist:
 
 
 def _send_or_defer(s: RaftState, ready: Ready) -> None:
-    mailbox = s.mailbox
+    mailbox = s.storage
     for each in s.deferred:
         token = mailbox.token_for_durable(each.promises)
         if token:
@@ -397,8 +397,8 @@ def _send_or_defer(s: RaftState, ready: Ready) -> None:
 
 def _collect_committed(s: RaftState, ready: Ready) -> None:
     eager = s.policy.apply_before_commit and s.role is Role.LEADER
-    last = min(s.log.last_index if eager else s.commit, s.handed + APPLY_MAX)
-    if last > s.handed:
-        ready.committed_first = s.handed + 1
-        ready.committed = s.log.slice(s.handed + 1, last)
-        s.handed = last
+    last = min(s.log.last_index if eager else s.commit, s.applied + APPLY_MAX)
+    if last > s.applied:
+        ready.committed_first = s.applied + 1
+        ready.committed = s.log.slice(s.applied + 1, last)
+        s.applied = last

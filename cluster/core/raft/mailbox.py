@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from cluster.core.raft.in_flight import HeldMessage, Write
+from cluster.core.raft.in_flight import HeldMessage, PendingWrite
 from cluster.core.raft.messages import HardState, RaftMessage
 from cluster.core.types import Micros, NodeId
 
@@ -20,7 +20,7 @@ from cluster.core.types import Micros, NodeId
 HELD_MAX = 4_096
 
 
-class Mailbox:
+class WriteTracker:
     """The writes in flight and the messages that wait for them. The log is durable up to `durable_index`."""
 
     __slots__ = (
@@ -29,38 +29,38 @@ class Mailbox:
         "_held",
         "_last_token",
         "durable_index",
-        "handed_out",
-        "vouched",
+        "hard_state_durable",
+        "submitted_hard_state",
         "writes",
     )
 
     def __init__(self, hard: HardState, durable_index: int) -> None:
-        self.handed_out = hard  # the latest term and vote submitted to storage
+        self.submitted_hard_state = hard  # the latest term and vote submitted to storage
         self.durable_index = durable_index
-        self.vouched = True  # whether that term and vote are durable
+        self.hard_state_durable = True  # whether that term and vote are durable
         self._last_token = 0  # the latest write
         self._hard_state_token = 0  # the latest write that includes the term and vote
         self._durable_token = 0  # this write and all earlier ones are durable
-        self.writes: deque[Write] = deque()
+        self.writes: deque[PendingWrite] = deque()
         self._held: deque[HeldMessage] = deque(maxlen=HELD_MAX)
 
-    def post(self, hard: HardState | None, covers: int, now: Micros) -> int:
+    def submit(self, hard: HardState | None, covers: int, now: Micros) -> int:
         """Register a write that covers the log up to index `covers`, and return its token."""
         self._last_token += 1
-        self.writes.append(Write(self._last_token, now, covers))
+        self.writes.append(PendingWrite(self._last_token, now, covers))
         if hard is not None:
-            self.handed_out = hard
+            self.submitted_hard_state = hard
             self._hard_state_token = self._last_token
-            self.vouched = False
+            self.hard_state_durable = False
         return self._last_token
 
-    def truncated(self, from_index: int) -> None:
+    def record_truncation(self, from_index: int) -> None:
         """Record that the log was truncated at `from_index`, so that replacement entries do not count as durable."""
         self.durable_index = min(self.durable_index, from_index - 1)
         for write in self.writes:
             write.covers = min(write.covers, from_index - 1)
 
-    def done(self, token: int) -> list[HeldMessage]:
+    def complete(self, token: int) -> list[HeldMessage]:
         """Mark the writes up to `token` as durable, and return the messages that waited for them, oldest first."""
         writes = self.writes
         held = self._held
@@ -69,7 +69,7 @@ class Mailbox:
             self._durable_token = write.token
             if write.covers > self.durable_index:
                 self.durable_index = write.covers
-        self.vouched = self._hard_state_token <= self._durable_token
+        self.hard_state_durable = self._hard_state_token <= self._durable_token
         released = [each for each in held if each.token <= token] if held else []
         if len(released) == len(held):
             held.clear()
@@ -102,6 +102,6 @@ class Mailbox:
         """Return the submission time of the oldest write in flight, or None if there is none."""
         return self.writes[0].since_us if self.writes else None
 
-    def stalled(self, now: Micros, limit_us: Micros) -> bool:
+    def is_stalled(self, now: Micros, limit_us: Micros) -> bool:
         """Return whether a write has been in flight for at least `limit_us`."""
         return bool(self.writes) and now - self.writes[0].since_us >= limit_us

@@ -51,11 +51,11 @@ class Membership(msgspec.Struct, frozen=True, array_like=True):
         return (self.voters, self.outgoing) if self.outgoing else (self.voters,)
 
     @property
-    def everyone(self) -> tuple[NodeId, ...]:
+    def members(self) -> tuple[NodeId, ...]:
         """All voters and learners, in numeric order and without duplicates."""
         return tuple(sorted_by_number({*self.voters, *self.outgoing, *self.learners}))
 
-    def votes(self, node: NodeId) -> bool:
+    def is_voter(self, node: NodeId) -> bool:
         return node in self.voters or node in self.outgoing
 
     def __str__(self) -> str:
@@ -80,7 +80,7 @@ def decode_membership(data: bytes) -> Membership:
     return _decode.decode(data)
 
 
-class History:
+class ConfigurationHistory:
     """The configurations in a log with their indexes, oldest first, starting with the initial or snapshot one."""
 
     __slots__ = ("_configurations", "_indexes")
@@ -113,7 +113,9 @@ class History:
 
     def may_have_vote(self, node: NodeId, commit: int) -> bool:
         """Return whether `node` is a voter in the configuration at index `commit` or in any later one."""
-        return any(each.votes(node) for each in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :])
+        return any(
+            each.is_voter(node) for each in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :]
+        )
 
     def compact(self, to_index: int) -> None:
         """Drop the configurations before the one that is in effect at `to_index`."""

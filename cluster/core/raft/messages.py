@@ -44,7 +44,7 @@ class RequestVote(msgspec.Struct, frozen=True, array_like=True, tag="rv", gc=Fal
     transfer: bool = False
 
 
-class Vote(msgspec.Struct, frozen=True, array_like=True, tag="v", gc=False):
+class RequestVoteResponse(msgspec.Struct, frozen=True, array_like=True, tag="v", gc=False):
     """The response to `RequestVote`.
 
     Attributes:
@@ -58,7 +58,7 @@ class Vote(msgspec.Struct, frozen=True, array_like=True, tag="v", gc=False):
     reason: str = ""
 
 
-class Append(msgspec.Struct, frozen=True, array_like=True, tag="ae", gc=False):
+class AppendEntries(msgspec.Struct, frozen=True, array_like=True, tag="ae", gc=False):
     """Replicates the entries that follow `prev_index`. Without entries, it is a heartbeat.
 
     `seq` numbers a leader's broadcasts within its term. A response with `seq >= n` proves that the follower still
@@ -73,7 +73,7 @@ class Append(msgspec.Struct, frozen=True, array_like=True, tag="ae", gc=False):
     seq: int
 
 
-class Appended(msgspec.Struct, frozen=True, array_like=True, tag="ar", gc=False):
+class AppendEntriesResponse(msgspec.Struct, frozen=True, array_like=True, tag="ar", gc=False):
     """The response to `AppendEntries`, and to the last chunk of a snapshot.
 
     Attributes:
@@ -92,7 +92,7 @@ class Appended(msgspec.Struct, frozen=True, array_like=True, tag="ar", gc=False)
     seq: int
 
 
-class Install(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
+class InstallSnapshot(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
     """A chunk of the snapshot that ends at (`index`, `last_term`), starting at byte `offset` of `total` (§7).
 
     A follower accepts only the next chunk in sequence. Without `data`, this is a heartbeat that requests the offset.
@@ -108,7 +108,7 @@ class Install(msgspec.Struct, frozen=True, array_like=True, tag="is", gc=False):
     seq: int
 
 
-class Installing(msgspec.Struct, frozen=True, array_like=True, tag="ir", gc=False):
+class InstallSnapshotResponse(msgspec.Struct, frozen=True, array_like=True, tag="ir", gc=False):
     """Reports that the follower has received `offset` bytes of snapshot `index`.
 
     The last chunk is acknowledged by `AppendEntriesResponse` instead, once the snapshot is durable.
@@ -126,7 +126,15 @@ class TimeoutNow(msgspec.Struct, frozen=True, array_like=True, tag="tn", gc=Fals
     term: int
 
 
-RaftMessage = RequestVote | Vote | Append | Appended | Install | Installing | TimeoutNow
+RaftMessage = (
+    RequestVote
+    | RequestVoteResponse
+    | AppendEntries
+    | AppendEntriesResponse
+    | InstallSnapshot
+    | InstallSnapshotResponse
+    | TimeoutNow
+)
 
 
 class HardState(msgspec.Struct, frozen=True, array_like=True, gc=False):

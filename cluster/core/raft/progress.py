@@ -55,7 +55,7 @@ class Progress:
         self._in_flight: deque[int] = deque()  # the last index of each unacknowledged message
         self._probed = False
 
-    def heard(self, seq: int, now: Micros) -> None:
+    def record_response(self, seq: int, now: Micros) -> None:
         """Record a response to broadcast `seq`. Even a rejection shows that the follower recognizes this leader."""
         if seq > self.acked_seq:
             self.acked_seq = seq
@@ -67,7 +67,7 @@ class Progress:
             return False
         return not self._probed if self.state == PROBE else len(self._in_flight) < self._inflight_max
 
-    def sent(self, last_index: int) -> None:
+    def record_sent(self, last_index: int) -> None:
         """Record that entries up to `last_index` were sent."""
         if self.state == PROBE:
             self._probed = True
@@ -75,7 +75,7 @@ class Progress:
             self._in_flight.append(last_index)
             self.next_index = last_index + 1
 
-    def begin_stream(self, snapshot: Snapshot) -> SnapshotStream:
+    def start_snapshot(self, snapshot: Snapshot) -> SnapshotStream:
         """Enter the SNAPSHOT state and start a transfer of `snapshot`."""
         self.state = SNAPSHOT
         self.stream = SnapshotStream(snapshot)
@@ -83,7 +83,7 @@ class Progress:
         self._in_flight.clear()
         return self.stream
 
-    def accepted(self, match_index: int) -> bool:
+    def record_accepted(self, match_index: int) -> bool:
         """Record that the follower's log is durable up to `match_index`. Return whether the match index advanced."""
         in_flight = self._in_flight
         while in_flight and in_flight[0] <= match_index:
@@ -100,7 +100,7 @@ class Progress:
             self.next_index = match_index + 1
         return True
 
-    def refused(self, prev_index: int, seek_index: int, seq: int) -> bool:
+    def record_rejected(self, prev_index: int, seek_index: int, seq: int) -> bool:
         """Record that the follower rejected `prev_index`. Return whether to probe again, starting at `seek_index`.
 
         In REPLICATE, any pipelined message or heartbeat above the match index can be rejected. In PROBE, only a

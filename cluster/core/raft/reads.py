@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections import deque
 
 from cluster.core.raft.in_flight import ReadRound
-from cluster.core.raft.ready import ReadReady, ReadRefused
+from cluster.core.raft.ready import ReadReady, ReadRejected
 
 
-class Reads:
+class ReadIndexQueue:
     """A leader's pending reads: those `waiting` for the next broadcast, and rounds that await a quorum."""
 
     __slots__ = ("_rounds", "waiting")
@@ -27,11 +27,11 @@ class Reads:
         return len(self.waiting) + sum(len(read_round.contexts) for read_round in self._rounds)
 
     @property
-    def asked(self) -> bool:
+    def has_open_round(self) -> bool:
         """Whether a round is waiting for a quorum."""
         return bool(self._rounds)
 
-    def ask(self, context: int) -> None:
+    def add(self, context: int) -> None:
         self.waiting.append(context)
 
     def wants_broadcast(self) -> bool:
@@ -44,22 +44,22 @@ class Reads:
             self._rounds.append(ReadRound(seq, commit, tuple(self.waiting)))
             self.waiting = []
 
-    def confirm(self, seq: int) -> list[ReadReady | ReadRefused]:
+    def confirm(self, seq: int) -> list[ReadReady | ReadRejected]:
         """Release the reads of all rounds up to broadcast `seq`, which a quorum has acknowledged."""
-        ready: list[ReadReady | ReadRefused] = []
+        ready: list[ReadReady | ReadRejected] = []
         while self._rounds and self._rounds[0].seq <= seq:
             read_round = self._rounds.popleft()
             ready.extend(ReadReady(context, read_round.index) for context in read_round.contexts)
         return ready
 
-    def ask_again(self) -> None:
+    def requeue(self) -> None:
         """Discard the open rounds and queue their reads for a new broadcast, as is required after a pause."""
         self.waiting = [context for read_round in self._rounds for context in read_round.contexts] + self.waiting
         self._rounds.clear()
 
-    def refuse(self, reason: str) -> list[ReadReady | ReadRefused]:
+    def reject_all(self, reason: str) -> list[ReadReady | ReadRejected]:
         """Reject all pending reads. Called when the leader steps down."""
-        self.ask_again()
-        refused: list[ReadReady | ReadRefused] = [ReadRefused(context, reason) for context in self.waiting]
+        self.requeue()
+        refused: list[ReadReady | ReadRejected] = [ReadRejected(context, reason) for context in self.waiting]
         self.waiting = []
         return refused

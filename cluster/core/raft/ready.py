@@ -47,7 +47,7 @@ class Propose(msgspec.Struct, frozen=True, gc=False):
     batch: tuple[bytes, ...]
 
 
-class AskRead(msgspec.Struct, frozen=True, gc=False):
+class ReadIndex(msgspec.Struct, frozen=True, gc=False):
     """Requests a linearizable read. The result is a `ReadReady` or `ReadRejected` with the same `context`.
 
     With `lease`, a leader whose lease is valid responds immediately, relying on its clock instead of a quorum.
@@ -57,13 +57,13 @@ class AskRead(msgspec.Struct, frozen=True, gc=False):
     lease: bool = False
 
 
-class Transfer(msgspec.Struct, frozen=True, gc=False):
+class TransferLeadership(msgspec.Struct, frozen=True, gc=False):
     """Requests a leadership transfer to `target`."""
 
     target: NodeId
 
 
-class Change(msgspec.Struct, frozen=True, gc=False):
+class ChangeMembership(msgspec.Struct, frozen=True, gc=False):
     """Requests a membership change: `add` voters, `remove` voters or learners, and make the nodes in `learn` learners.
 
     The result is in `Ready.accepted` (the index and term of the first configuration entry) or `Ready.refused`.
@@ -87,7 +87,7 @@ class Compact(msgspec.Struct, frozen=True, gc=False):
     data: bytes
 
 
-RaftInput = Tick | Received | Persisted | Propose | AskRead | Transfer | Change | Froze | Compact
+RaftInput = Tick | Received | Persisted | Propose | ReadIndex | TransferLeadership | ChangeMembership | Froze | Compact
 
 
 class Persist(msgspec.Struct, frozen=True, gc=False):
@@ -120,7 +120,7 @@ class ReadReady(msgspec.Struct, frozen=True, gc=False):
     index: int
 
 
-class ReadRefused(msgspec.Struct, frozen=True, gc=False):
+class ReadRejected(msgspec.Struct, frozen=True, gc=False):
     """Rejects the read with this `context`, because this node is not the leader."""
 
     context: int
@@ -222,5 +222,5 @@ class Ready(msgspec.Struct, gc=False):
     leader_commit: int = 0  # the new commit index, if this node advanced it as the leader
     accepted: tuple[int, int] | None = None  # (first index, term) of an accepted proposal
     refused: str = ""  # the reason why a proposal was rejected
-    reads: list[ReadReady | ReadRefused] = msgspec.field(default_factory=list)
+    reads: list[ReadReady | ReadRejected] = msgspec.field(default_factory=list)
     events: list[RaftEvent] = msgspec.field(default_factory=list)

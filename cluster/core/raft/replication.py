@@ -9,15 +9,22 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.core.errors import LawBroken
-from cluster.core.raft.messages import Append, Appended, Entry, EntryKind, Installing, TimeoutNow
+from cluster.core.errors import InvariantViolation
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    Entry,
+    EntryKind,
+    InstallSnapshotResponse,
+    TimeoutNow,
+)
 from cluster.core.raft.progress import Progress
 from cluster.core.raft.ready import MembershipChanged, Truncated
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
 from cluster.core.raft.state import RaftState
-from cluster.core.raft.streaming import ask_snapshot_progress, send_snapshot_pieces
-from cluster.core.raft.terms import hear_leader
+from cluster.core.raft.streaming import request_snapshot_progress, send_snapshot_chunks
+from cluster.core.raft.terms import record_leader_contact
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import Micros, NodeId, Role
 
@@ -27,17 +34,17 @@ from cluster.core.types import Micros, NodeId, Role
 def become_leader(s: RaftState, voters: tuple[NodeId, ...], now: Micros) -> None:
     """Initialize leader state, append a no-op entry to commit earlier entries (§5.4.2, §8), and send heartbeats."""
     # Also replicate to nodes whose removal is not committed yet.
-    targets = [*s.peers, *(node for node in s.history.at(s.commit).everyone if node not in s.peers and node != s.node)]
+    targets = [*s.peers, *(node for node in s.history.at(s.commit).members if node not in s.peers and node != s.node)]
     s.progress = {}
     s.replicate_to(targets)
     s.change_pending = True
     s.seq = 0
-    s.acks_heard = 0
+    s.acks_received = 0
     s.confirm_seq = 1
-    s.offered = False
-    s.beats.clear()
+    s.timeout_now_sent = False
+    s.broadcast_times.clear()
     s.votes = {}
-    s.turn(RoleReason(RoleEvent.WON, voters), leader=s.node)
+    s.transition(RoleReason(RoleEvent.WON, voters), leader=s.node)
     if not s.policy.commit_old_terms_by_counting:  # this injected bug also omits the no-op
         s.append((Entry(s.term, EntryKind.NOOP, b""),))
     s.noop_index = s.log.last_index
@@ -51,8 +58,8 @@ def propose(s: RaftState, batch: tuple[bytes, ...], now: Micros) -> None:
     """Append and replicate a batch of commands, or reject the whole batch without appending anything."""
     if s.role is not Role.LEADER:
         s.ready.refused = NOT_LEADER
-    elif s.handover is not None:
-        s.ready.refused = f"handing over to {s.handover.target}"
+    elif s.transfer is not None:
+        s.ready.refused = f"handing over to {s.transfer.target}"
     elif batch:
         term = s.term
         command = int(EntryKind.COMMAND)
@@ -65,20 +72,20 @@ def broadcast(s: RaftState, now: Micros) -> None:
     """Send a heartbeat to every follower, with entries where flow control allows, and start a ReadIndex round."""
     s.seq += 1
     s.heartbeat_due_us = now + s.policy.heartbeat_us
-    s.beat_index = s.log.last_index
-    s.beats.append((s.seq, now))
+    s.broadcast_index = s.log.last_index
+    s.broadcast_times.append((s.seq, now))
     if s.commit >= s.noop_index:
         s.reads.begin_round(s.seq, s.commit)
-    shared: dict[tuple[int, bool], Append] = {}
+    shared: dict[tuple[int, bool], AppendEntries] = {}
     last_index = s.log.last_index
     for peer, progress in s.progress.items():
         # Send an empty message if there are no new entries, the window is full, or a probe is outstanding.
         if progress.next_index > last_index or not _send_entries(s, peer, progress, shared):
             if progress.stream is not None:
-                ask_snapshot_progress(s, peer, progress.stream)
+                request_snapshot_progress(s, peer, progress.stream)
             else:
                 s.send(peer, _append_message(s, progress.next_index, shared, empty=True))
-    if not s.electors:
+    if not s.other_voters:
         s.ready.reads.extend(s.reads.confirm(s.seq))  # a single voter is its own majority
 
 
@@ -87,7 +94,7 @@ def replicate(s: RaftState, now: Micros) -> None:
     if s.reads.wants_broadcast():
         broadcast(s, now)
         return
-    shared: dict[tuple[int, bool], Append] = {}
+    shared: dict[tuple[int, bool], AppendEntries] = {}
     for peer, progress in s.progress.items():
         _send_entries(s, peer, progress, shared)
 
@@ -109,44 +116,48 @@ def notify_removed(s: RaftState) -> bool:
     return all(peer in s.peers for peer in s.progress)
 
 
-def _send_entries(s: RaftState, peer: NodeId, progress: Progress, shared: dict[tuple[int, bool], Append]) -> bool:
+def _send_entries(
+    s: RaftState, peer: NodeId, progress: Progress, shared: dict[tuple[int, bool], AppendEntries]
+) -> bool:
     """Send the entries that `peer` lacks, within its flow control window. Return whether any were sent."""
     sent = False
     if progress.next_index < s.log.first_index and progress.stream is None:
         assert s.snapshot is not None, "a log is only compacted behind a snapshot"
-        progress.begin_stream(s.snapshot)
+        progress.start_snapshot(s.snapshot)
     while progress.next_index <= s.log.last_index and progress.may_send():
         message = _append_message(s, progress.next_index, shared, empty=False)
         s.send(peer, message)
-        progress.sent(message.prev_index + len(message.entries))
+        progress.record_sent(message.prev_index + len(message.entries))
         sent = True
     return sent
 
 
-def _append_message(s: RaftState, next_index: int, shared: dict[tuple[int, bool], Append], *, empty: bool) -> Append:
+def _append_message(
+    s: RaftState, next_index: int, shared: dict[tuple[int, bool], AppendEntries], *, empty: bool
+) -> AppendEntries:
     message = shared.get((next_index, empty))
     if message is None:
         prev = next_index - 1
-        entries = () if empty else s.log.sendable(next_index)
-        message = Append(s.term, prev, s.log.term_at(prev), entries, s.commit, s.seq)
+        entries = () if empty else s.log.next_batch(next_index)
+        message = AppendEntries(s.term, prev, s.log.term_at(prev), entries, s.commit, s.seq)
         shared[next_index, empty] = message
     return message
 
 
-def on_installing(s: RaftState, follower: NodeId, message: Installing, now: Micros) -> None:
+def on_install_snapshot_response(s: RaftState, follower: NodeId, message: InstallSnapshotResponse, now: Micros) -> None:
     """Record a follower's snapshot progress and send the next chunks."""
     progress = s.progress.get(follower)
     if s.role is not Role.LEADER or progress is None:
         return
-    progress.heard(message.seq, now)
+    progress.record_response(message.seq, now)
     if progress.stream is not None and progress.stream.snapshot.index == message.index:
-        progress.stream.answered(message.offset, message.seq)
-        send_snapshot_pieces(s, follower, progress.stream)
-    if s.reads.asked:
-        answer_reads(s, now)
+        progress.stream.record_response(message.offset, message.seq)
+        send_snapshot_chunks(s, follower, progress.stream)
+    if s.reads.has_open_round:
+        confirm_reads(s, now)
 
 
-def on_appended(s: RaftState, follower: NodeId, message: Appended, now: Micros) -> None:
+def on_append_entries_response(s: RaftState, follower: NodeId, message: AppendEntriesResponse, now: Micros) -> None:
     """Update a follower's progress from its response, then advance commitment, reads and any leadership transfer."""
     progress = s.progress.get(follower)
     if progress is None or s.role is not Role.LEADER:
@@ -154,30 +165,30 @@ def on_appended(s: RaftState, follower: NodeId, message: Appended, now: Micros) 
     if s.policy.credit_acks_to_wrong_follower:
         progress = s.progress[_wrong_follower(s, follower)]
     if message.accepted:
-        advanced = progress.accepted(message.match_index)
-        progress.heard(message.seq, now)
+        advanced = progress.record_accepted(message.match_index)
+        progress.record_response(message.seq, now)
         if advanced and message.match_index > s.commit:
             advance_commit(s, now)
         progress = s.progress[follower]
         if progress.next_index <= s.log.last_index:
             _send_entries(s, follower, progress, {})
     else:
-        if progress.refused(message.match_index, next_probe_index(s, message), message.seq):
+        if progress.record_rejected(message.match_index, next_probe_index(s, message), message.seq):
             _send_entries(s, follower, progress, {})
-        progress.heard(message.seq, now)
-    if s.reads.asked:
-        answer_reads(s, now)
-    if s.handover is not None:
-        hand_over(s)
+        progress.record_response(message.seq, now)
+    if s.reads.has_open_round:
+        confirm_reads(s, now)
+    if s.transfer is not None:
+        advance_transfer(s)
 
 
 def _wrong_follower(s: RaftState, follower: NodeId) -> NodeId:
     """Attribute responses to followers in arrival order (the injected bug `credit_acks_to_wrong_follower`)."""
-    s.acks_heard += 1
-    return s.peers[s.acks_heard % len(s.peers)] if s.peers else follower
+    s.acks_received += 1
+    return s.peers[s.acks_received % len(s.peers)] if s.peers else follower
 
 
-def next_probe_index(s: RaftState, message: Appended) -> int:
+def next_probe_index(s: RaftState, message: AppendEntriesResponse) -> int:
     """Return the next index to probe after a rejection, skipping the whole conflicting term (§5.3)."""
     last_of_term = s.log.last_of_term(message.hint_term) if message.hint_term else 0
     return last_of_term + 1 if last_of_term else message.hint_index
@@ -197,7 +208,7 @@ def advance_commit(s: RaftState, now: Micros) -> None:
 
 def commit_to(s: RaftState, index: int) -> None:
     if not s.commit <= index <= s.log.last_index:
-        raise LawBroken(
+        raise InvariantViolation(
             "commit stays in the log",
             f"commit index would move from {s.commit} to {index}, but the log ends at {s.log.last_index}",
         )
@@ -209,7 +220,7 @@ def commit_to(s: RaftState, index: int) -> None:
             s.ready.events.append(MembershipChanged(s.history.newest_index, s.term, s.config, committed=True))
 
 
-def answer_reads(s: RaftState, now: Micros) -> None:
+def confirm_reads(s: RaftState, now: Micros) -> None:
     """Release the reads whose broadcast a quorum has acknowledged, and start a round for those still waiting."""
     confirmed = s.reads.confirm(s.quorum_seq())
     s.ready.reads.extend(confirmed)
@@ -217,26 +228,26 @@ def answer_reads(s: RaftState, now: Micros) -> None:
         broadcast(s, now)
 
 
-def hand_over(s: RaftState) -> None:
+def advance_transfer(s: RaftState) -> None:
     """Send `TimeoutNow` to the leadership transfer target once its log is up to date (thesis §3.10)."""
-    handover = s.handover
+    handover = s.transfer
     if handover is None or handover.told:
         return
     progress = s.progress.get(handover.target)
     if progress is None:
-        s.handover = None  # the target was removed from the cluster
+        s.transfer = None  # the target was removed from the cluster
     if progress is None or progress.match_index < s.log.last_index:
         return
-    handover.told = s.offered = True
+    handover.told = s.timeout_now_sent = True
     s.send(handover.target, TimeoutNow(s.term))
 
 
 # ---- follower -----------------------------------------------------------------------------------------------------
 
 
-def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> None:
+def on_append_entries(s: RaftState, leader: NodeId, message: AppendEntries, now: Micros) -> None:
     """Handle entries or a heartbeat from the leader of the current term."""
-    hear_leader(s, leader, now)
+    record_leader_contact(s, leader, now)
     prev_index = message.prev_index
     entries = message.entries
     log = s.log
@@ -245,9 +256,9 @@ def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> Non
         if compacted > 0:  # skip entries that are covered by the snapshot, and therefore committed
             prev_index = prev_index + compacted
             entries = entries[compacted:]
-        elif not log.holds(prev_index, message.prev_term):
+        elif not log.matches(prev_index, message.prev_term):
             if not s.policy.append_without_prev_check:
-                refuse_append(s, leader, message)
+                reject_append(s, leader, message)
                 return
             prev_index = min(prev_index, log.last_index)
     if entries:
@@ -260,19 +271,21 @@ def on_append(s: RaftState, leader: NodeId, message: Append, now: Micros) -> Non
     # Acknowledge new entries once they are durable. Respond to a heartbeat immediately, with the durable index.
     if message.entries:
         promises = 0 if s.policy.ack_before_fsync else min(matched, log.last_index)
-        s.send(leader, Appended(s.term, True, matched, 0, 0, message.seq), promises)
+        s.send(leader, AppendEntriesResponse(s.term, True, matched, 0, 0, message.seq), promises)
     else:
-        durable = s.mailbox.durable_index
-        s.send(leader, Appended(s.term, True, matched if matched < durable else durable, 0, 0, message.seq))
+        durable = s.storage.durable_index
+        s.send(
+            leader, AppendEntriesResponse(s.term, True, matched if matched < durable else durable, 0, 0, message.seq)
+        )
 
 
-def refuse_append(s: RaftState, leader: NodeId, message: Append) -> None:
+def reject_append(s: RaftState, leader: NodeId, message: AppendEntries) -> None:
     """Reject a message that failed the consistency check, with a hint for the leader's next probe."""
     if message.prev_index <= s.commit:
         held = f"term {s.log.term_at(message.prev_index)}, but {leader} has term {message.prev_term}"
-        raise LawBroken("leader completeness", f"entry {message.prev_index} is committed here with {held}")
+        raise InvariantViolation("leader completeness", f"entry {message.prev_index} is committed here with {held}")
     hint_index, hint_term = s.log.conflict_hint(message.prev_index)
-    s.send(leader, Appended(s.term, False, message.prev_index, hint_index, hint_term, message.seq))
+    s.send(leader, AppendEntriesResponse(s.term, False, message.prev_index, hint_index, hint_term, message.seq))
 
 
 def append_missing(s: RaftState, prev_index: int, entries: tuple[Entry, ...]) -> None:
@@ -288,10 +301,12 @@ def append_missing(s: RaftState, prev_index: int, entries: tuple[Entry, ...]) ->
 
 def truncate(s: RaftState, from_index: int) -> None:
     if from_index <= s.commit:
-        raise LawBroken("committed entries stay", f"cannot truncate at {from_index}: the commit index is {s.commit}")
+        raise InvariantViolation(
+            "committed entries stay", f"cannot truncate at {from_index}: the commit index is {s.commit}"
+        )
     s.ready.events.append(Truncated(from_index, s.log.last_index, s.term))
     s.log.truncate(from_index)
-    s.mailbox.truncated(from_index)
+    s.storage.record_truncation(from_index)
     s.truncated_from = s.unsaved_from = from_index
     if s.history.newest_index >= from_index:
         s.history.truncate(from_index)

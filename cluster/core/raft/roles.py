@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.types import Role
 
 
@@ -32,7 +32,7 @@ P = Role.PRECANDIDATE
 C = Role.CANDIDATE
 L = Role.LEADER
 
-ROLES: dict[tuple[Role, RoleEvent], Role] = {
+ROLE_TRANSITIONS: dict[tuple[Role, RoleEvent], Role] = {
     (F, RoleEvent.SILENCE): P,
     (F, RoleEvent.SILENCE_UNASKED): C,
     (F, RoleEvent.HANDED_OVER): C,
@@ -58,6 +58,6 @@ ROLES: dict[tuple[Role, RoleEvent], Role] = {
 
 def role_after(role: Role, turn: RoleEvent) -> Role:
     """Return the role after the event `turn`. Raise `InvariantViolation` if the table has no such transition."""
-    if (role, turn) not in ROLES:
-        raise LawBroken("roles change only by the table", f"{role} has no transition for {turn!r}")
-    return ROLES[role, turn]
+    if (role, turn) not in ROLE_TRANSITIONS:
+        raise InvariantViolation("roles change only by the table", f"{role} has no transition for {turn!r}")
+    return ROLE_TRANSITIONS[role, turn]

@@ -9,22 +9,22 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.raft.in_flight import IncomingSnapshot
-from cluster.core.raft.membership import History
-from cluster.core.raft.messages import Appended, Install, Installing, Snapshot
+from cluster.core.raft.membership import ConfigurationHistory
+from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from cluster.core.raft.ready import Compact, SnapshotInstalled, SnapshotTaken
 from cluster.core.raft.state import RaftState
-from cluster.core.raft.terms import hear_leader
+from cluster.core.raft.terms import record_leader_contact
 from cluster.core.types import SNAPSHOT_BYTES_MAX, Micros, NodeId
 
 
 def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
     """Store a snapshot of the local state machine, and compact the log that it covers."""
     index = input.index
-    if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.handed, s.commit):
-        raise LawBroken(
-            "a snapshot covers what is applied", f"snapshot at {index}, commit {s.commit}, applied {s.handed}"
+    if not (s.snapshot.index if s.snapshot else 0) < index <= min(s.applied, s.commit):
+        raise InvariantViolation(
+            "a snapshot covers what is applied", f"snapshot at {index}, commit {s.commit}, applied {s.applied}"
         )
     s.snapshot = s.unsaved_snapshot = Snapshot(index, s.log.term_at(index), s.history.at(index), input.data)
     s.log.compact(index - s.policy.snapshot_trailing)
@@ -32,48 +32,50 @@ def on_compact(s: RaftState, input: Compact, now: Micros) -> None:
     s.ready.events.append(SnapshotTaken(index, s.snapshot.term, len(input.data), s.log.first_index))
 
 
-def on_install(s: RaftState, leader: NodeId, message: Install, now: Micros) -> None:
+def on_install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, now: Micros) -> None:
     """Handle a snapshot chunk or a progress request from the leader, and install the snapshot once it is complete."""
-    hear_leader(s, leader, now)
-    if message.index > s.commit and s.log.holds(message.index, message.last_term):
+    record_leader_contact(s, leader, now)
+    if message.index > s.commit and s.log.matches(message.index, message.last_term):
         s.commit = message.index  # by log matching, the local log already has all of these committed entries
     if message.index <= s.commit:
         s.incoming = None
-        held = min(s.commit, s.mailbox.durable_index)
-        s.send(leader, Appended(s.term, True, held, 0, 0, message.seq), held)
+        held = min(s.commit, s.storage.durable_index)
+        s.send(leader, AppendEntriesResponse(s.term, True, held, 0, 0, message.seq), held)
         return
     incoming = _receive_buffer(s, message)
     if message.data and message.offset == len(incoming.data):
         incoming.data += message.data
     if len(incoming.data) < message.total:
-        s.send(leader, Installing(s.term, message.index, len(incoming.data), message.seq))
+        s.send(leader, InstallSnapshotResponse(s.term, message.index, len(incoming.data), message.seq))
         return
     _install_snapshot(s, leader, message, bytes(incoming.data))
-    s.send(leader, Appended(s.term, True, message.index, 0, 0, message.seq), message.index)
+    s.send(leader, AppendEntriesResponse(s.term, True, message.index, 0, 0, message.seq), message.index)
 
 
-def _receive_buffer(s: RaftState, message: Install) -> IncomingSnapshot:
+def _receive_buffer(s: RaftState, message: InstallSnapshot) -> IncomingSnapshot:
     """Return the receive buffer for this snapshot, discarding the buffer of any other snapshot."""
     if message.total > SNAPSHOT_BYTES_MAX:
-        raise LawBroken("snapshots are bounded", f"snapshot of {message.total} bytes exceeds {SNAPSHOT_BYTES_MAX}")
+        raise InvariantViolation(
+            "snapshots are bounded", f"snapshot of {message.total} bytes exceeds {SNAPSHOT_BYTES_MAX}"
+        )
     known = s.incoming
     if known is None or (known.index, known.term) != (message.index, message.last_term):
         known = s.incoming = IncomingSnapshot(message.index, message.last_term, bytearray())
     return known
 
 
-def _install_snapshot(s: RaftState, leader: NodeId, message: Install, data: bytes) -> None:
+def _install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, data: bytes) -> None:
     """Replace the log and the state machine with a fully received snapshot."""
     index = message.index
     term = message.last_term
     snapshot = Snapshot(index, term, message.membership, data)
-    s.mailbox.truncated(s.commit + 1)
+    s.storage.record_truncation(s.commit + 1)
     s.log.reset(index, term)
-    s.history = History(index, snapshot.membership)
+    s.history = ConfigurationHistory(index, snapshot.membership)
     s.use_configuration(snapshot.membership)
     s.incoming = None
     s.truncated_from = None
     s.unsaved_from = None
     s.snapshot = s.unsaved_snapshot = s.ready.snapshot = snapshot
-    s.commit = s.handed = index
+    s.commit = s.applied = index
     s.ready.events.append(SnapshotInstalled(index, term, len(data), leader))

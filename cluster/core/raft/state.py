@@ -14,25 +14,25 @@ from operator import attrgetter
 
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.descriptions import describe_role_change
-from cluster.core.raft.in_flight import DeferredMessage, Handover, IncomingSnapshot
+from cluster.core.raft.in_flight import DeferredMessage, IncomingSnapshot, LeadershipTransfer
 from cluster.core.raft.log import Log
-from cluster.core.raft.mailbox import Mailbox
-from cluster.core.raft.membership import History, Membership, decode_membership
+from cluster.core.raft.mailbox import WriteTracker
+from cluster.core.raft.membership import ConfigurationHistory, Membership, decode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, RaftMessage, Snapshot
 from cluster.core.raft.progress import Progress
 from cluster.core.raft.quorum import Halves, committed_index, held_by_majority
-from cluster.core.raft.reads import Reads
+from cluster.core.raft.reads import ReadIndexQueue
 from cluster.core.raft.ready import Ready, RoleChanged
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent, role_after
-from cluster.core.types import MS, Dice, Micros, NodeId, Role, sorted_by_number
+from cluster.core.types import MS, Micros, NodeId, Rng, Role, sorted_by_number
 
 _kind = attrgetter("kind")
 _match_index = attrgetter("match_index")
 _acked_seq = attrgetter("acked_seq")
 _acked_us = attrgetter("acked_us")
 # Send times are kept for this many broadcasts: more than a leader sends within one lease, even with ReadIndex rounds.
-BEATS_MAX = 4_096
+BROADCAST_TIMES_MAX = 4_096
 _CONFIG = int(EntryKind.CONFIG)
 
 
@@ -40,49 +40,49 @@ class RaftState:
     """The state of one Raft node. Times are in microseconds on the node's own clock."""
 
     __slots__ = (
-        "acks_heard",
-        "beat_index",
-        "beats",
+        "acks_received",
+        "applied",
+        "broadcast_index",
+        "broadcast_times",
         "change_pending",
         "commit",
         "config",
         "confirm_seq",
         "deferred",
-        "dice",
         "election_due_us",
-        "electors",
         "halves",
-        "handed",
-        "handover",
-        "has_vote",
         "heartbeat_due_us",
         "history",
         "incoming",
+        "is_voter",
         "leader",
-        "leader_heard_us",
+        "leader_contact_us",
         "log",
-        "mailbox",
         "messages",
         "node",
         "noop_index",
         "now",
-        "offered",
+        "other_voters",
         "peers",
         "policy",
         "progress",
         "reads",
         "ready",
         "restarted",
+        "rng",
         "role",
         "seq",
         "snapshot",
         "snapshot_token",
+        "storage",
         "term",
+        "timeout_now_sent",
+        "transfer",
         "truncated_from",
         "unsaved_from",
         "unsaved_snapshot",
         "vote",
-        "voters_followed",
+        "voter_progress",
         "votes",
     )
 
@@ -91,7 +91,7 @@ class RaftState:
         node: NodeId,
         voters: Sequence[NodeId],
         policy: RaftPolicy,
-        dice: Dice,
+        dice: Rng,
         hard: HardState,
         entries: Sequence[Entry],
         snapshot: Snapshot | None = None,
@@ -99,50 +99,56 @@ class RaftState:
     ) -> None:
         self.node = node
         self.policy = policy
-        self.dice = dice
+        self.rng = dice
         self.term = hard.term
         self.vote = None if policy.forget_vote_on_restart else hard.vote
         self.log = Log(entries, base[0] + 1, base[1])
         self.snapshot = snapshot
         self.snapshot_token = 0  # the write that makes the snapshot durable
-        self.mailbox = Mailbox(HardState(self.term, self.vote), self.log.last_index)
+        self.storage = WriteTracker(HardState(self.term, self.vote), self.log.last_index)
         self.role = Role.FOLLOWER
         self.leader: NodeId | None = None
         self.commit = 0 if snapshot is None else snapshot.index
-        self.handed = self.commit  # the last index returned to the caller to be applied
+        self.applied = self.commit  # the last index returned to the caller to be applied
 
         # Membership: the latest configuration in the log, and values derived from it.
         initial = Membership(tuple(sorted_by_number(voters)))
-        self.history = History(0, initial) if snapshot is None else History(snapshot.index, snapshot.membership)
+        self.history = (
+            ConfigurationHistory(0, initial)
+            if snapshot is None
+            else ConfigurationHistory(snapshot.index, snapshot.membership)
+        )
         self.config: Membership
         self.halves: Halves
         self.peers: tuple[NodeId, ...]  # all other members, including learners
-        self.electors: tuple[NodeId, ...]  # all other voters
-        self.has_vote: bool  # whether this node is a voter
+        self.other_voters: tuple[NodeId, ...]  # all other voters
+        self.is_voter: bool  # whether this node is a voter
         self.change_pending: bool  # whether a membership change needs another step (see `reconfiguration`)
 
         # Follower and candidate state.
         self.election_due_us: Micros | None = None  # None until the first step supplies the time
         # The time of the last message from a leader of any term. The node rejects other candidates for the minimum
         # election timeout after it. A restarted node assumes that it heard from a leader just before it started.
-        self.leader_heard_us: Micros | None = None
+        self.leader_contact_us: Micros | None = None
         self.restarted = hard.term > 0
         self.votes: dict[NodeId, bool] = {}
         self.incoming: IncomingSnapshot | None = None
 
         # Leader state.
         self.progress: dict[NodeId, Progress] = {}
-        self.voters_followed: tuple[Progress, ...] = ()  # the values of `progress` for voters only
-        self.reads = Reads()
-        self.handover: Handover | None = None
+        self.voter_progress: tuple[Progress, ...] = ()  # the values of `progress` for voters only
+        self.reads = ReadIndexQueue()
+        self.transfer: LeadershipTransfer | None = None
         self.seq = 0  # the sequence number of the latest broadcast in this term
         self.confirm_seq = 0  # leadership is confirmed once a quorum has acknowledged this broadcast
         self.noop_index = 0
-        self.beat_index = 0  # the last log index at the latest broadcast
-        self.beats: deque[tuple[int, Micros]] = deque(maxlen=BEATS_MAX)  # (seq, send time), for the leader lease
-        self.offered = False  # whether `TimeoutNow` was sent in this term
+        self.broadcast_index = 0  # the last log index at the latest broadcast
+        self.broadcast_times: deque[tuple[int, Micros]] = deque(
+            maxlen=BROADCAST_TIMES_MAX
+        )  # (seq, send time), for the leader lease
+        self.timeout_now_sent = False  # whether `TimeoutNow` was sent in this term
         self.heartbeat_due_us: Micros = 0
-        self.acks_heard = 0
+        self.acks_received = 0
 
         # The time of the current step, and its output so far.
         self.now: Micros = 0
@@ -164,7 +170,7 @@ class RaftState:
         else:
             self.messages.append((to, message))
 
-    def turn(self, reason: RoleReason, leader: NodeId | None = None) -> None:
+    def transition(self, reason: RoleReason, leader: NodeId | None = None) -> None:
         """Apply a transition from the role table, and emit `RoleChanged` if the role, term or leader changed."""
         role = role_after(self.role, reason.code)
         changed = role is not self.role or leader != self.leader or reason.code is RoleEvent.HIGHER_TERM
@@ -193,9 +199,9 @@ class RaftState:
         """Make `config` the active configuration, and update the values derived from it."""
         self.config = config
         self.halves = config.halves
-        self.has_vote = config.votes(self.node)
-        self.peers = tuple(node for node in config.everyone if node != self.node)
-        self.electors = tuple(node for node in self.peers if config.votes(node))
+        self.is_voter = config.is_voter(self.node)
+        self.peers = tuple(node for node in config.members if node != self.node)
+        self.other_voters = tuple(node for node in self.peers if config.is_voter(node))
         self.change_pending = not config.settled or self.node not in config.voters
         if self.role is Role.LEADER:
             # Keep replicating to a removed node until it has been notified that its removal is committed.
@@ -206,9 +212,9 @@ class RaftState:
     def replicate_to(self, peers: Iterable[NodeId]) -> None:
         """Start tracking replication progress for `peers`."""
         self.progress |= {peer: Progress(self.log.last_index + 1, self.policy.inflight_max, self.now) for peer in peers}
-        self.voters_followed = tuple([self.progress[peer] for peer in self.electors])
+        self.voter_progress = tuple([self.progress[peer] for peer in self.other_voters])
 
-    def replicate_to_outsider(self, node: NodeId) -> None:
+    def replicate_to_removed_node(self, node: NodeId) -> None:
         """Replicate to a node that is unaware of its removal, so that it receives the entry that removed it."""
         if node not in self.progress:
             self.replicate_to([node])
@@ -218,11 +224,11 @@ class RaftState:
         """Restart the election timer with a timeout sampled uniformly from [min, max) to avoid split votes (§5.2)."""
         policy = self.policy
         min_us = policy.election_min_us
-        self.election_due_us = now + min_us + int(self.dice.random() * (policy.election_max_us - min_us))
+        self.election_due_us = now + min_us + int(self.rng.random() * (policy.election_max_us - min_us))
 
     # ---- reading -------------------------------------------------------------------------------------------------
 
-    def quorum_heard_us(self, now: Micros) -> Micros:
+    def quorum_contact_us(self, now: Micros) -> Micros:
         """Return the latest time since which a quorum, including this leader, has responded."""
         return self._quorum_value(_acked_us, now)
 
@@ -233,15 +239,15 @@ class RaftState:
     def quorum_index(self) -> int:
         """Return the highest index that is durable on a quorum. The leader's own disk counts like any other."""
         return self._quorum_value(
-            _match_index, self.log.last_index if self.policy.ack_before_fsync else self.mailbox.durable_index
+            _match_index, self.log.last_index if self.policy.ack_before_fsync else self.storage.durable_index
         )
 
     def _quorum_value(self, reached: Callable[[Progress], int], own: int) -> int:
         """Return the highest value of `reached` that a quorum has attained. `own` is this node's value."""
         # Fast path for a non-joint configuration. This runs for every acknowledgement that advances a match index.
-        if len(self.halves) == 1 and self.voters_followed:
-            values = list(map(reached, self.voters_followed))
-            if self.has_vote:
+        if len(self.halves) == 1 and self.voter_progress:
+            values = list(map(reached, self.voter_progress))
+            if self.is_voter:
                 values.append(own)
             return held_by_majority(values)
         held = {peer: reached(progress) for peer, progress in self.progress.items()}
@@ -249,13 +255,13 @@ class RaftState:
         return committed_index(self.halves, held)
 
     @property
-    def may_lead(self) -> bool:
+    def may_campaign(self) -> bool:
         """Whether this node may start an election.
 
         A removed voter may do so until its removal is committed, because it may be the only node that has the entry
         (thesis §4.2.2).
         """
-        return self.has_vote or (
+        return self.is_voter or (
             self.commit < self.history.newest_index and self.history.may_have_vote(self.node, self.commit)
         )
 
@@ -263,13 +269,13 @@ class RaftState:
         """Return the lease that makes this node assume a live leader, or None if it holds none (thesis §4.2.3)."""
         limit = self.policy.election_min_us
         if self.role is Role.LEADER:
-            age = now - self.quorum_heard_us(now)
+            age = now - self.quorum_contact_us(now)
             if self._is_leadership_confirmed() and age < limit:
                 return VoteReason(VoteRule.OWN_LEASE, age_ms=age // MS)
             return None
-        if self.leader_heard_us is None or now - self.leader_heard_us >= limit:
+        if self.leader_contact_us is None or now - self.leader_contact_us >= limit:
             return None
-        age_ms = (now - self.leader_heard_us) // MS
+        age_ms = (now - self.leader_contact_us) // MS
         if self.restarted:
             return VoteReason(VoteRule.RESTART_LEASE, age_ms=age_ms)
         return VoteReason(VoteRule.LEADER_LEASE, node=self.leader, age_ms=age_ms)

@@ -8,23 +8,25 @@ Invariants:
 from __future__ import annotations
 
 from cluster.core.raft.in_flight import SnapshotStream
-from cluster.core.raft.messages import Install
+from cluster.core.raft.messages import InstallSnapshot
 from cluster.core.raft.state import RaftState
 from cluster.core.types import NodeId
 
 
-def ask_snapshot_progress(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
+def request_snapshot_progress(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
     """Send an empty `InstallSnapshot`, which serves as a heartbeat and requests the follower's offset."""
-    stream.asked(s.seq)
+    stream.record_heartbeat(s.seq)
     s.send(peer, _install_message(s, stream, stream.sent, b""))
 
 
-def send_snapshot_pieces(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
+def send_snapshot_chunks(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
     """Send as many chunks as the flow control window allows."""
-    while (piece := stream.next_piece()) is not None:
+    while (piece := stream.next_chunk()) is not None:
         s.send(peer, _install_message(s, stream, *piece))
 
 
-def _install_message(s: RaftState, stream: SnapshotStream, offset: int, data: bytes) -> Install:
+def _install_message(s: RaftState, stream: SnapshotStream, offset: int, data: bytes) -> InstallSnapshot:
     snapshot = stream.snapshot
-    return Install(s.term, snapshot.index, snapshot.term, snapshot.membership, len(snapshot.data), offset, data, s.seq)
+    return InstallSnapshot(
+        s.term, snapshot.index, snapshot.term, snapshot.membership, len(snapshot.data), offset, data, s.seq
+    )

@@ -9,9 +9,16 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.raft.descriptions import describe_vote
-from cluster.core.raft.messages import Append, Appended, Install, RaftMessage, RequestVote, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+)
 from cluster.core.raft.ready import VoteDecided, VoteHeard
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -26,38 +33,42 @@ def apply_term_rules(s: RaftState, sender: NodeId, message: RaftMessage, now: Mi
     Return whether to handle the message: either the node has adopted its term, or it belongs to a PreVote.
     """
     if message.term < s.term:
-        answer_stale(s, sender, message)
+        reject_stale_message(s, sender, message)
         return False
     if isinstance(message, RequestVote):
         if message.pre:
             return True
-        reason = why_leader_still_lives(s, message, now)
+        reason = find_blocking_lease(s, message, now)
         if reason is not None:
-            refuse_vote(s, sender, message, reason)
+            reject_vote(s, sender, message, reason)
             return False
-    elif isinstance(message, Vote) and message.pre and message.granted:
+    elif isinstance(message, RequestVoteResponse) and message.pre and message.granted:
         return True  # a granted PreVote carries the proposed term, which has not started yet
-    leader = sender if isinstance(message, Append | Install) else None
+    leader = sender if isinstance(message, AppendEntries | InstallSnapshot) else None
     become_follower(
         s, RoleReason(RoleEvent.HIGHER_TERM, (sender,), message.term), now, term=message.term, leader=leader
     )
     return True
 
 
-def answer_stale(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
+def reject_stale_message(s: RaftState, sender: NodeId, message: RaftMessage) -> None:
     """Reject a request from an earlier term, and include the current term in the response."""
-    if isinstance(message, Append):
-        s.send(sender, Appended(s.term, False, message.prev_index, 0, 0, message.seq))
-    elif isinstance(message, Install):
-        s.send(sender, Appended(s.term, False, message.index, 0, 0, message.seq))
+    if isinstance(message, AppendEntries):
+        s.send(sender, AppendEntriesResponse(s.term, False, message.prev_index, 0, 0, message.seq))
+    elif isinstance(message, InstallSnapshot):
+        s.send(sender, AppendEntriesResponse(s.term, False, message.index, 0, 0, message.seq))
     elif isinstance(message, RequestVote):
-        refuse_vote(s, sender, message, VoteReason(VoteRule.STALE_TERM, term=s.term))
-    elif isinstance(message, Vote) and not message.granted and s.role in (Role.PRECANDIDATE, Role.CANDIDATE):
+        reject_vote(s, sender, message, VoteReason(VoteRule.STALE_TERM, term=s.term))
+    elif (
+        isinstance(message, RequestVoteResponse)
+        and not message.granted
+        and s.role in (Role.PRECANDIDATE, Role.CANDIDATE)
+    ):
         # A lease rejection from a voter with a lower term looks like a delayed response. Report it but do not count it.
         s.ready.events.append(VoteHeard(sender, message.term, message.pre, False, message.reason))
 
 
-def why_leader_still_lives(s: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
+def find_blocking_lease(s: RaftState, message: RequestVote, now: Micros) -> VoteReason | None:
     """Return the lease that rejects this candidate, or None if there is none.
 
     A real vote request is rejected only with CheckQuorum. Without it, an isolated leader could never be replaced.
@@ -67,11 +78,11 @@ def why_leader_still_lives(s: RaftState, message: RequestVote, now: Micros) -> V
     return s.lease_reason(now)
 
 
-def refuse_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
+def reject_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
     s.ready.events.append(VoteDecided(candidate, message.term, message.pre, False, describe_vote(reason), reason))
-    s.send(candidate, Vote(s.term, False, message.pre, encode_vote_reason(reason)))
+    s.send(candidate, RequestVoteResponse(s.term, False, message.pre, encode_vote_reason(reason)))
     if s.role is Role.LEADER and message.pre and message.term - 1 <= s.term:
-        s.replicate_to_outsider(candidate)
+        s.replicate_to_removed_node(candidate)
 
 
 def become_follower(
@@ -80,32 +91,32 @@ def become_follower(
     """Become a follower. If `term` is given, advance to it and clear the vote."""
     if term is not None:
         if term <= s.term:
-            raise LawBroken("terms never fall", f"term would decrease from {s.term} to {term}")
+            raise InvariantViolation("terms never fall", f"term would decrease from {s.term} to {term}")
         s.term = term
         s.vote = None
         s.incoming = None
     if s.role is Role.LEADER:
-        s.ready.reads.extend(s.reads.refuse(encode_step_down_error(reason)))
+        s.ready.reads.extend(s.reads.reject_all(encode_step_down_error(reason)))
         s.progress = {}
-        s.handover = None
+        s.transfer = None
     if s.role is not Role.FOLLOWER or leader is not None:
         s.reset_election_timer(now)
     s.votes = {}
-    s.turn(reason, leader)
+    s.transition(reason, leader)
 
 
-def hear_leader(s: RaftState, leader: NodeId, now: Micros) -> None:
+def record_leader_contact(s: RaftState, leader: NodeId, now: Micros) -> None:
     """Follow `leader` after a message from it in the current term, renew its lease and reset the election timer."""
     if s.leader != leader or s.role is not Role.FOLLOWER:
         _start_following(s, leader, now)
-    s.leader_heard_us = now
+    s.leader_contact_us = now
     s.restarted = False
     s.reset_election_timer(now)
 
 
 def _start_following(s: RaftState, leader: NodeId, now: Micros) -> None:
     if s.role is Role.LEADER:
-        raise LawBroken("election safety", f"{leader} and {s.node} are both leader in term {s.term}")
+        raise InvariantViolation("election safety", f"{leader} and {s.node} are both leader in term {s.term}")
     if s.leader != leader and s.leader is not None:
-        raise LawBroken("election safety", f"{leader} and {s.leader} are both leader in term {s.term}")
+        raise InvariantViolation("election safety", f"{leader} and {s.leader} are both leader in term {s.term}")
     become_follower(s, RoleReason(RoleEvent.LEADER_HEARD, (leader,), s.term), now, leader=leader)

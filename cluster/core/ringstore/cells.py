@@ -32,7 +32,7 @@ Row = Mapping[str, Cell]
 EMPTY: Row = {}
 
 
-def wins(cell: Cell, other: Cell) -> bool:
+def supersedes(cell: Cell, other: Cell) -> bool:
     """Return whether `cell` supersedes `other`. As in Cassandra, ties go to a tombstone, then to the greater value."""
     if cell.stamp != other.stamp:
         return cell.stamp > other.stamp
@@ -43,10 +43,10 @@ def wins(cell: Cell, other: Cell) -> bool:
 
 def newer_cells(row: Row, cells: Row) -> dict[str, Cell]:
     """Return those of `cells` that are missing from `row` or supersede its cells."""
-    return {column: cell for column, cell in cells.items() if column not in row or wins(cell, row[column])}
+    return {column: cell for column, cell in cells.items() if column not in row or supersedes(cell, row[column])}
 
 
-def merged(rows: Iterable[Row]) -> Row:
+def merge_rows(rows: Iterable[Row]) -> Row:
     """Merge rows, keeping the winning cell of each column."""
     result: dict[str, Cell] = {}
     for row in rows:

@@ -19,7 +19,7 @@ from cluster.core.types import MS, NodeId
 
 QUEUE_MAX = 10_000
 # Delay before the first replay after startup, long enough to learn which nodes are alive.
-FIRST_AFTER_US = 300 * MS
+FIRST_REPLAY_DELAY_US = 300 * MS
 MEMORY = "memory"
 DURABLE = "durable"
 OFF = "off"
@@ -35,16 +35,16 @@ class Hints:
         for number, hint in sorted(kept.items()):
             self._queues.setdefault(hint.target, deque()).append((number, hint))
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start the replay timer. Call once, at startup."""
-        self._state.call_later(FIRST_AFTER_US, self._send_all_hints)
+        self._state.call_later(FIRST_REPLAY_DELAY_US, self._send_all_hints)
 
-    def forget(self) -> None:
+    def clear(self) -> None:
         """Drop all hints from memory, because the node is wiping its disk."""
         self._queues.clear()
         self._sent.clear()
 
-    def keep(self, target: NodeId, key: str, cells: dict[str, Cell]) -> None:
+    def store(self, target: NodeId, key: str, cells: dict[str, Cell]) -> None:
         """Store a hint, unless `target` has been down for longer than the hint window or its queue is full."""
         state = self._state
         policy = state.policy
@@ -63,7 +63,7 @@ class Hints:
             if policy.hints == DURABLE:
                 state.persist(hints=((number, hint),))
 
-    def applied(self, id: int) -> bool:
+    def on_ack(self, id: int) -> bool:
         """Return whether acknowledgement `id` belongs to a hint. If so, delete that hint and send the next."""
         if id not in self._sent:
             return False

@@ -23,34 +23,34 @@ ALL = "ALL"
 LEVELS = (ONE, QUORUM, LOCAL_QUORUM, EACH_QUORUM, ALL)
 
 
-class AnswersNeeded(msgspec.Struct, frozen=True):
+class RequiredResponses(msgspec.Struct, frozen=True):
     """The number of responses required from each data centre. The key `ANYWHERE` counts all data centres."""
 
     counts: dict[str, int]
 
-    def met(self, dcs: Iterable[str]) -> bool:
+    def is_met_by(self, dcs: Iterable[str]) -> bool:
         """Return whether responses from `dcs`, which lists one data centre per replica, are sufficient."""
         responses = Counter(dcs)
         responses[ANYWHERE] = responses.total()
         return all(responses[dc] >= count for dc, count in self.counts.items())
 
 
-def need(
+def required_responses(
     level: str, replicas: Replicas, own_dc: str, dc_of: Callable[[NodeId], str], *, pending: bool = False
-) -> AnswersNeeded:
+) -> RequiredResponses:
     """Return the responses that `level` requires for a coordinator in `own_dc`. Set `pending` for writes."""
     natural = Counter(dc_of(node) for node in replicas.natural)
     extra = Counter(dc_of(node) for node in replicas.pending) if pending else Counter[str]()
     match level:
         case "ONE":
-            return AnswersNeeded({ANYWHERE: 1})
+            return RequiredResponses({ANYWHERE: 1})
         case "LOCAL_QUORUM":
-            return AnswersNeeded({own_dc: _majority(natural[own_dc]) + extra[own_dc]})
+            return RequiredResponses({own_dc: _majority(natural[own_dc]) + extra[own_dc]})
         case "EACH_QUORUM":
-            return AnswersNeeded({dc: _majority(count) + extra[dc] for dc, count in natural.items()})
+            return RequiredResponses({dc: _majority(count) + extra[dc] for dc, count in natural.items()})
         case "ALL":
-            return AnswersNeeded({ANYWHERE: natural.total() + extra.total()})
-    return AnswersNeeded({ANYWHERE: _majority(natural.total()) + extra.total()})
+            return RequiredResponses({ANYWHERE: natural.total() + extra.total()})
+    return RequiredResponses({ANYWHERE: _majority(natural.total()) + extra.total()})
 
 
 def _majority(of: int) -> int:

@@ -20,31 +20,31 @@ from cluster.core.ringstore.messages import (
     DifferingRows,
     Fetch,
     Fetched,
-    Leaves,
+    LeafHashes,
     Message,
     Mutate,
     Read,
-    Refused,
+    Rejected,
     Reply,
-    RingAsk,
+    RingRequest,
     Sample,
     Sampled,
-    Shadow,
-    ShadowAsk,
-    StreamAsk,
-    StreamPart,
+    ShadowRequest,
+    ShadowResponse,
+    StreamPage,
+    StreamRequest,
     Write,
 )
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.read_coordinator import NO_MEMBER, ReadCoordinator, answer_to
+from cluster.core.ringstore.read_coordinator import NO_MEMBER, ReadCoordinator, build_fetch_response
 from cluster.core.ringstore.ready import (
-    Asked,
-    GainFetched,
-    Heard,
     Hint,
+    MessageReceived,
     Persisted,
-    RingHeard,
+    RangesStreamed,
+    RequestReceived,
+    RingUpdate,
     StoreEffect,
     StoreInput,
     SuspicionsChanged,
@@ -56,7 +56,7 @@ from cluster.core.ringstore.sampling import Sampling
 from cluster.core.ringstore.streaming import Streams
 from cluster.core.ringstore.topology import Topology
 from cluster.core.ringstore.write_coordinator import WriteCoordinator
-from cluster.core.types import SECOND, Dice, Micros, NodeId
+from cluster.core.types import SECOND, Micros, NodeId, Rng
 
 COLUMNS_MAX = 16
 # Interval between scans for expired tombstones.
@@ -71,7 +71,7 @@ class RingStore:
         node: NodeId,
         ring: Ring,
         policy: RingstorePolicy,
-        dice: Dice,
+        dice: Rng,
         life: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, Hint] | None = None,
@@ -101,7 +101,7 @@ class RingStore:
             self._start()
         _INPUTS[type(input)](self, input)
         while state.to_self:
-            self._on_message(Heard(state.node, state.to_self.popleft()))
+            self._on_message(MessageReceived(state.node, state.to_self.popleft()))
         effects = state.effects
         state.effects = []
         return effects
@@ -128,44 +128,44 @@ class RingStore:
 
     def _start(self) -> None:
         self._has_started = True
-        self._hints.begin()
-        self._repairs.begin()
-        self._sampling.begin()
-        self._topology.begin()
+        self._hints.start()
+        self._repairs.start()
+        self._sampling.start()
+        self._topology.start()
         self._state.call_later(PURGE_EVERY_US, self._purge_tombstones)
 
     def _drop_pending_work(self) -> None:
         """Drop hints and pending reads, because this node was removed and is wiping its disk."""
-        self._hints.forget()
-        self._reads.forget()
+        self._hints.clear()
+        self._reads.fail_all()
 
     def _on_tick(self, input: Tick) -> None:
         self._state.run_due_timers()
 
-    def _on_client_request(self, input: Asked) -> None:
+    def _on_client_request(self, input: RequestReceived) -> None:
         request = input.request
-        if isinstance(request, RingAsk):
-            self._state.answer(input.token, Reply("ok", ring=dict(self._state.placement.ring)))
+        if isinstance(request, RingRequest):
+            self._state.reply(input.token, Reply("ok", ring=dict(self._state.placement.ring)))
         elif reason := _validation_error(request):
-            self._state.answer(input.token, Reply("fail", reason))
+            self._state.reply(input.token, Reply("fail", reason))
         elif not self._topology.serves:
-            self._state.answer(input.token, Reply("fail", NO_MEMBER))
+            self._state.reply(input.token, Reply("fail", NO_MEMBER))
         elif isinstance(request, Write):
             self._writes.begin(input.token, request)
         else:
             self._reads.begin(input.token, request)
 
-    def _on_message(self, input: Heard) -> None:
+    def _on_message(self, input: MessageReceived) -> None:
         """Dispatch a peer's message. Requests from a removed node are rejected, but its responses are accepted."""
         if isinstance(input.message, _REQUESTS):
-            rejection = self._topology.refuses(input.sender, input.message.id)
+            rejection = self._topology.rejection_for(input.sender, input.message.id)
             if rejection is not None:
                 self._state.send(input.sender, rejection)
                 return
         _MESSAGES[type(input.message)](self, input.sender, input.message)
 
     def _on_persisted(self, input: Persisted) -> None:
-        self._state.persisted(input.token)
+        self._state.on_persisted(input.token)
 
     def _on_suspicions(self, input: SuspicionsChanged) -> None:
         state = self._state
@@ -178,16 +178,16 @@ class RingStore:
         if recovered:
             self._sampling.sample_keys()
             if state.policy.repair_on_return:
-                self._repairs.compare()
+                self._repairs.start_round()
         if suspected:
-            self._topology.suspected({*suspected})
+            self._topology.on_suspected({*suspected})
 
-    def _on_ring_entries(self, input: RingHeard) -> None:
+    def _on_ring_entries(self, input: RingUpdate) -> None:
         if self._state.update_ring(input.members):
-            self._topology.changed()
+            self._topology.on_ring_changed()
 
-    def _on_gain_fetched(self, input: GainFetched) -> None:
-        self._topology.record_gain_fetched(input.author, input.node, input.epoch)
+    def _on_gain_fetched(self, input: RangesStreamed) -> None:
+        self._topology.record_ranges_streamed(input.author, input.node, input.epoch)
 
     # ---- as a replica -------------------------------------------------------------------------------------------
 
@@ -214,22 +214,18 @@ class RingStore:
     def _on_fetch(self, sender: NodeId, message: Fetch) -> None:
         """Respond to a read only as a natural replica, so that a coordinator with a stale ring cannot count others."""
         if self._state.node in self._state.placement.of(message.key).natural:
-            self._state.send(sender, answer_to(message, self._state.rows.get(message.key)))
+            self._state.send(sender, build_fetch_response(message, self._state.rows.get(message.key)))
 
     def _on_applied(self, sender: NodeId, message: Applied) -> None:
         """Route an acknowledgement to the pending write, hint or read repair. Ignore a late one."""
-        _ = (
-            self._writes.applied(sender, message.id)
-            or self._hints.applied(message.id)
-            or self._reads.applied(message.id)
-        )
+        _ = self._writes.on_ack(sender, message.id) or self._hints.on_ack(message.id) or self._reads.on_ack(message.id)
 
-    def _on_refused(self, sender: NodeId, message: Refused) -> None:
-        self._writes.refused(sender, message.id)
-        self._topology.refused(message.member)
+    def _on_refused(self, sender: NodeId, message: Rejected) -> None:
+        self._writes.on_rejected(sender, message.id)
+        self._topology.on_rejected(message.member)
 
-    def _on_shadow_request(self, sender: NodeId, message: ShadowAsk) -> None:
-        self._state.send(sender, Shadow(True, dict(self._state.placement.ring)))
+    def _on_shadow_request(self, sender: NodeId, message: ShadowRequest) -> None:
+        self._state.send(sender, ShadowResponse(True, dict(self._state.placement.ring)))
 
     def _purge_tombstones(self) -> None:
         state = self._state
@@ -250,28 +246,28 @@ def _validation_error(request: Write | Read) -> str:
 
 _INPUTS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
     Tick: RingStore._on_tick,
-    Heard: RingStore._on_message,
-    Asked: RingStore._on_client_request,
+    MessageReceived: RingStore._on_message,
+    RequestReceived: RingStore._on_client_request,
     Persisted: RingStore._on_persisted,
     SuspicionsChanged: RingStore._on_suspicions,
-    RingHeard: RingStore._on_ring_entries,
-    GainFetched: RingStore._on_gain_fetched,
+    RingUpdate: RingStore._on_ring_entries,
+    RangesStreamed: RingStore._on_gain_fetched,
 }
 _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
     Mutate: RingStore._on_mutate,
     Applied: RingStore._on_applied,
     Fetch: RingStore._on_fetch,
-    Fetched: lambda store, sender, message: store._reads.fetched(sender, message),
-    Leaves: lambda store, sender, message: store._repairs.answer(sender, message),
-    DifferingRows: lambda store, sender, message: store._repairs.heard(sender, message),
-    Sample: lambda store, sender, message: store._sampling.answer(sender, message),
-    Sampled: lambda store, sender, message: store._sampling.heard(message),
-    StreamAsk: lambda store, sender, message: store._streams.answer(sender, message),
-    StreamPart: lambda store, sender, message: store._streams.heard(sender, message),
-    Refused: RingStore._on_refused,
-    ShadowAsk: RingStore._on_shadow_request,
-    Shadow: lambda store, sender, message: None,  # a late response: the shadow round is over
+    Fetched: lambda store, sender, message: store._reads.on_response(sender, message),
+    LeafHashes: lambda store, sender, message: store._repairs.on_request(sender, message),
+    DifferingRows: lambda store, sender, message: store._repairs.on_response(sender, message),
+    Sample: lambda store, sender, message: store._sampling.on_request(sender, message),
+    Sampled: lambda store, sender, message: store._sampling.on_response(message),
+    StreamRequest: lambda store, sender, message: store._streams.on_request(sender, message),
+    StreamPage: lambda store, sender, message: store._streams.on_page(sender, message),
+    Rejected: RingStore._on_refused,
+    ShadowRequest: RingStore._on_shadow_request,
+    ShadowResponse: lambda store, sender, message: None,  # a late response: the shadow round is over
 }
 # Requests that are rejected if their sender was removed. Stream requests are exempt, because a rejoining node streams
 # its ranges before every peer has learned that it is rejoining.
-_REQUESTS = (Mutate, Fetch, Leaves, Sample)
+_REQUESTS = (Mutate, Fetch, LeafHashes, Sample)

@@ -13,7 +13,7 @@ from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.ring import Member
 from cluster.core.types import NodeId
 
-Why = Literal["write", "hint", "repair"]
+MutationSource = Literal["write", "hint", "repair"]
 
 
 class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
@@ -22,7 +22,7 @@ class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
     id: int
     key: str
     cells: dict[str, Cell]
-    why: Why = "write"
+    why: MutationSource = "write"
 
 
 class Applied(msgspec.Struct, frozen=True, array_like=True, tag="a"):
@@ -47,7 +47,7 @@ class Fetched(msgspec.Struct, frozen=True, array_like=True, tag="g"):
     cells: dict[str, Cell] | None
 
 
-class Leaves(msgspec.Struct, frozen=True, array_like=True, tag="l"):
+class LeafHashes(msgspec.Struct, frozen=True, array_like=True, tag="l"):
     """An anti-entropy request with the sender's leaf hashes for the token range `(after, end]`."""
 
     id: int
@@ -77,7 +77,7 @@ class Sampled(msgspec.Struct, frozen=True, array_like=True, tag="t"):
     same: bool
 
 
-class StreamAsk(msgspec.Struct, frozen=True, array_like=True, tag="S"):
+class StreamRequest(msgspec.Struct, frozen=True, array_like=True, tag="S"):
     """Requests the page of rows in the token range `(after, end]` that follows `after_key`."""
 
     id: int
@@ -86,7 +86,7 @@ class StreamAsk(msgspec.Struct, frozen=True, array_like=True, tag="S"):
     after_key: str = ""
 
 
-class StreamPart(msgspec.Struct, frozen=True, array_like=True, tag="P"):
+class StreamPage(msgspec.Struct, frozen=True, array_like=True, tag="P"):
     """A page of streamed rows. `next_key` is the `after_key` for the next page, or "" on the last page."""
 
     id: int
@@ -94,25 +94,25 @@ class StreamPart(msgspec.Struct, frozen=True, array_like=True, tag="P"):
     next_key: str = ""
 
 
-class Refused(msgspec.Struct, frozen=True, array_like=True, tag="x"):
+class Rejected(msgspec.Struct, frozen=True, array_like=True, tag="x"):
     """Rejects request `id` because its sender was removed from the ring. `member` is that sender's ring entry."""
 
     id: int
     member: Member
 
 
-class ShadowAsk(msgspec.Struct, frozen=True, array_like=True, tag="h"):
+class ShadowRequest(msgspec.Struct, frozen=True, array_like=True, tag="h"):
     """Sent by a starting node in its shadow round, to find a peer that is serving."""
 
 
-class Shadow(msgspec.Struct, frozen=True, array_like=True, tag="H"):
+class ShadowResponse(msgspec.Struct, frozen=True, array_like=True, tag="H"):
     """The response to `ShadowRequest`: the ring if the sender is `live`, or none if it is in its own shadow round."""
 
     live: bool
     ring: dict[NodeId, Member] = {}
 
 
-class RingAsk(msgspec.Struct, frozen=True, array_like=True, tag="G"):
+class RingRequest(msgspec.Struct, frozen=True, array_like=True, tag="G"):
     """A client request for the ring, which lets a token-aware client contact replicas directly."""
 
 
@@ -121,15 +121,15 @@ Message = (
     | Applied
     | Fetch
     | Fetched
-    | Leaves
+    | LeafHashes
     | DifferingRows
     | Sample
     | Sampled
-    | StreamAsk
-    | StreamPart
-    | Refused
-    | ShadowAsk
-    | Shadow
+    | StreamRequest
+    | StreamPage
+    | Rejected
+    | ShadowRequest
+    | ShadowResponse
 )
 
 
@@ -159,7 +159,7 @@ class Read(msgspec.Struct, frozen=True, array_like=True, tag="R"):
     columns: tuple[str, ...] = ()
 
 
-Request = Write | Read | RingAsk
+Request = Write | Read | RingRequest
 
 
 class Reply(msgspec.Struct, frozen=True, array_like=True, tag="r"):

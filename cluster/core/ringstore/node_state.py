@@ -13,13 +13,13 @@ from heapq import heappop, heappush
 from typing import Any
 
 from cluster.core.policy import RingstorePolicy
-from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merged, newer_cells
+from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merge_rows, newer_cells
 from cluster.core.ringstore.messages import Message, Reply
 from cluster.core.ringstore.placement import Placement, token_of
-from cluster.core.ringstore.ready import Answer, Hint, Persist, Send, StoreEffect, Trace
-from cluster.core.ringstore.ring import Member, Ring, Standing, joined
-from cluster.core.ringstore.stamps import WALL, Stamps
-from cluster.core.types import Dice, Micros, NodeId
+from cluster.core.ringstore.ready import Hint, Persist, Send, SendReply, StoreEffect, Trace
+from cluster.core.ringstore.ring import Member, MemberStatus, Ring, merge_ring
+from cluster.core.ringstore.stamps import WALL, TimestampGenerator
+from cluster.core.types import Micros, NodeId, Rng
 
 NEVER_US: Micros = 1 << 62
 LEAVES = 16
@@ -54,7 +54,7 @@ class Rows:
         before = self.get(key)
         new = newer_cells(before, cells)
         if new:
-            after = merged((before, new))
+            after = merge_rows((before, new))
             old_digest = self._hashes.get(key, 0)
             new_digest = digest(after)
             self._rows[key] = after
@@ -120,12 +120,12 @@ def leaf_of(key: str) -> int:
 class NodeState:
     """The shared state of one node. `life` is its generation number, which keeps ids unique across restarts."""
 
-    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, dice: Dice, life: int) -> None:
+    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, dice: Rng, life: int) -> None:
         self.node = node
         self.policy = policy
-        self.dice = dice
+        self.rng = dice
         self.own_dc = ring[node].dc
-        self.stamps = Stamps(WALL)
+        self.stamps = TimestampGenerator(WALL)
         self.placement = Placement(ring, dict(policy.factors))
         self.rows = Rows(self.placement)
         self.dead: dict[NodeId, Micros] = {}  # suspected node -> time at which it was marked down
@@ -160,7 +160,7 @@ class NodeState:
 
     def alive(self, node: NodeId) -> bool:
         """Return whether to send requests to `node`: it is neither suspected nor being removed."""
-        return node not in self.dead and self.placement.ring[node].standing is not Standing.REMOVING
+        return node not in self.dead and self.placement.ring[node].standing is not MemberStatus.REMOVING
 
     def send(self, to: NodeId, message: Message) -> None:
         """Send a message. One addressed to this node is queued and handled within the same step."""
@@ -169,8 +169,8 @@ class NodeState:
         else:
             self.effects.append(Send(to, message))
 
-    def answer(self, token: int, reply: Reply) -> None:
-        self.effects.append(Answer(token, reply))
+    def reply(self, token: int, reply: Reply) -> None:
+        self.effects.append(SendReply(token, reply))
 
     def trace(self, event: str, **fields: Any) -> None:
         self.effects.append(Trace(event, fields))
@@ -178,7 +178,7 @@ class NodeState:
     def update_ring(self, members: Iterable[tuple[NodeId, Member]]) -> bool:
         """Merge ring entries and return whether the ring changed. Persist changes, so that a restart keeps removals."""
         before = self.placement.ring
-        ring = joined(self.placement.ring, members)
+        ring = merge_ring(self.placement.ring, members)
         if ring == before:
             return False
         self.persist(ring=tuple((node, member) for node, member in ring.items() if before.get(node) != member))
@@ -205,7 +205,7 @@ class NodeState:
         self._persisting[work.token] = (work, then)
         self.effects.append(work)
 
-    def persisted(self, token: int) -> None:
+    def on_persisted(self, token: int) -> None:
         """Apply a completed disk write to the in-memory rows, and run its callback."""
         work, then = self._persisting.pop(token)
         if work.wipe:

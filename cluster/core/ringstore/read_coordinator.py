@@ -16,8 +16,8 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merged, newer_cells
-from cluster.core.ringstore.levels import EACH_QUORUM, LOCAL_QUORUM, ONE, AnswersNeeded, need
+from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merge_rows, newer_cells
+from cluster.core.ringstore.levels import EACH_QUORUM, LOCAL_QUORUM, ONE, RequiredResponses, required_responses
 from cluster.core.ringstore.messages import Fetch, Fetched, Mutate, Read, Reply
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import NodeId
@@ -35,7 +35,7 @@ class PendingRead(msgspec.Struct):
 
     token: int
     read: Read
-    need: AnswersNeeded
+    need: RequiredResponses
     asked: list[NodeId]  # the replicas that were queried first
     rest: list[NodeId]  # the replicas held in reserve for a speculative retry
     digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
@@ -57,19 +57,19 @@ class ReadCoordinator:
         state = self._state
         replicas = state.placement.of(read.key)
         if read.level == EACH_QUORUM:
-            state.answer(token, Reply("fail", "EACH_QUORUM is for writes only"))
+            state.reply(token, Reply("fail", "EACH_QUORUM is for writes only"))
             return
         if len(self._pending_reads) >= IN_FLIGHT_MAX:
-            state.answer(token, Reply("fail", "overloaded"))
+            state.reply(token, Reply("fail", "overloaded"))
             return
-        required = need(read.level, replicas, state.own_dc, state.placement.dc_of)
+        required = required_responses(read.level, replicas, state.own_dc, state.placement.dc_of)
         order = self._replicas_by_preference([node for node in replicas.natural if state.alive(node)])
-        if not required.met(map(state.placement.dc_of, order)):
-            state.answer(
+        if not required.is_met_by(map(state.placement.dc_of, order)):
+            state.reply(
                 token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive")
             )
             return
-        enough = next(n for n in range(1, len(order) + 1) if required.met(map(state.placement.dc_of, order[:n])))
+        enough = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
         id = state.next_id()
         self._pending_reads[id] = PendingRead(token, read, required, order[:enough], order[enough:])
         for number, node in enumerate(order[:enough]):
@@ -87,7 +87,7 @@ class ReadCoordinator:
         if local is not None and remote is not None:
             id = self._state.next_id()
             self._pending_reads[id] = PendingRead(
-                NO_CLIENT, read, AnswersNeeded({dc_of(local): 1, dc_of(remote): 1}), [local, remote], []
+                NO_CLIENT, read, RequiredResponses({dc_of(local): 1, dc_of(remote): 1}), [local, remote], []
             )
             for node in (local, remote):
                 self._state.send(node, Fetch(id, read.key))
@@ -96,10 +96,10 @@ class ReadCoordinator:
     def _replicas_by_preference(self, live: list[NodeId]) -> list[NodeId]:
         """Order replicas: this node, then its data centre, then the rest, randomly within each group."""
         state = self._state
-        shuffled = state.dice.sample(live, len(live))
+        shuffled = state.rng.sample(live, len(live))
         return sorted(shuffled, key=lambda node: (node != state.node, state.placement.dc_of(node) != state.own_dc))
 
-    def fetched(self, sender: NodeId, answer: Fetched) -> None:
+    def on_response(self, sender: NodeId, answer: Fetched) -> None:
         pending_read = self._pending_reads.get(answer.id)
         if pending_read is None:
             return
@@ -110,15 +110,15 @@ class ReadCoordinator:
         pending_read.digests[sender] = answer.digest
         self._resolve_if_level_met(answer.id, pending_read)
 
-    def forget(self) -> None:
+    def fail_all(self) -> None:
         """Fail all pending reads after this node's removal. They may have counted it as a replica."""
         for pending_read in self._pending_reads.values():
             if pending_read.token != NO_CLIENT:
-                self._state.answer(pending_read.token, Reply("fail", NO_MEMBER))
+                self._state.reply(pending_read.token, Reply("fail", NO_MEMBER))
         self._pending_reads.clear()
         self._repairs.clear()
 
-    def applied(self, id: int) -> bool:
+    def on_ack(self, id: int) -> bool:
         """Count an acknowledgement, and return whether it belongs to a read repair."""
         read_id = self._repairs.pop(id, None)
         if read_id is None:
@@ -138,7 +138,7 @@ class ReadCoordinator:
             return
         if not pending_read.deciding:
             responders = tuple(pending_read.digests)
-            if not pending_read.need.met(map(self._state.placement.dc_of, responders)):
+            if not pending_read.need.is_met_by(map(self._state.placement.dc_of, responders)):
                 return
             pending_read.deciding = responders
         if len({pending_read.digests[node] for node in pending_read.deciding}) > 1:
@@ -157,7 +157,7 @@ class ReadCoordinator:
         if missing:
             self._request_cells(id, pending_read, missing)
             return
-        self._set_result(id, pending_read, merged(pending_read.rows[node] for node in pending_read.deciding))
+        self._set_result(id, pending_read, merge_rows(pending_read.rows[node] for node in pending_read.deciding))
 
     def _set_result(self, id: int, pending_read: PendingRead, answer: Row) -> None:
         """Set the result and start read repair. Reply immediately unless a blocking repair is outstanding."""
@@ -202,7 +202,7 @@ class ReadCoordinator:
             name: cell for name, cell in pending_read.answer.items() if not columns or name in columns
         }
         if pending_read.token != NO_CLIENT:
-            self._state.answer(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.deciding))
+            self._state.reply(pending_read.token, Reply("ok", cells=cells, nodes=pending_read.deciding))
             self._state.trace("read", key=pending_read.read.key, responders=list(pending_read.deciding))
 
     # ---- time -------------------------------------------------------------------------------------------------------
@@ -224,13 +224,13 @@ class ReadCoordinator:
         for repair in pending_read.repairs:
             self._repairs.pop(repair, None)
         if pending_read.token != NO_CLIENT:
-            self._state.answer(
+            self._state.reply(
                 pending_read.token,
                 Reply("fail", "too few replicas answered in time", nodes=tuple(pending_read.digests)),
             )
             self._state.trace("read", key=pending_read.read.key, responders=[], heard=list(pending_read.digests))
 
 
-def answer_to(fetch: Fetch, row: Row) -> Fetched:
+def build_fetch_response(fetch: Fetch, row: Row) -> Fetched:
     """Build a replica's response to `fetch`."""
     return Fetched(fetch.id, digest(row), None if fetch.digest_only else dict(row))

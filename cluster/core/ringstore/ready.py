@@ -20,14 +20,14 @@ class Tick(msgspec.Struct, frozen=True):
     """Fires due timers. It is harmless when none is due."""
 
 
-class Heard(msgspec.Struct, frozen=True):
+class MessageReceived(msgspec.Struct, frozen=True):
     """A message from an authenticated peer."""
 
     sender: NodeId
     message: Message
 
 
-class Asked(msgspec.Struct, frozen=True):
+class RequestReceived(msgspec.Struct, frozen=True):
     """A client request. The runtime chooses `token` and uses it to route the reply."""
 
     token: int
@@ -44,19 +44,19 @@ class SuspicionsChanged(msgspec.Struct, frozen=True):
     dead: frozenset[NodeId]
 
 
-class RingHeard(msgspec.Struct, frozen=True):
+class RingUpdate(msgspec.Struct, frozen=True):
     """Ring entries learned from other nodes."""
 
     members: tuple[tuple[NodeId, Member], ...]
 
 
-class Named(msgspec.Struct, frozen=True):
+class SeedsDiscovered(msgspec.Struct, frozen=True):
     """The seeds that a registry lists. Only a node in its shadow round uses them."""
 
     seeds: tuple[NodeId, ...]
 
 
-class GainFetched(msgspec.Struct, frozen=True):
+class RangesStreamed(msgspec.Struct, frozen=True):
     """`author` has streamed all the ranges that it gains from the removal of `node`."""
 
     author: NodeId
@@ -64,7 +64,7 @@ class GainFetched(msgspec.Struct, frozen=True):
     epoch: int
 
 
-StoreInput = Tick | Heard | Asked | Persisted | SuspicionsChanged | RingHeard | GainFetched
+StoreInput = Tick | MessageReceived | RequestReceived | Persisted | SuspicionsChanged | RingUpdate | RangesStreamed
 
 
 class Send(msgspec.Struct, frozen=True):
@@ -104,7 +104,7 @@ class Persist(msgspec.Struct, frozen=True):
     ring: tuple[tuple[NodeId, Member], ...] = ()
 
 
-class Answer(msgspec.Struct, frozen=True):
+class SendReply(msgspec.Struct, frozen=True):
     token: int
     reply: Reply
 
@@ -129,4 +129,4 @@ class Publish(msgspec.Struct, frozen=True):
     member: Member
 
 
-StoreEffect = Send | Persist | Answer | Trace | Publish
+StoreEffect = Send | Persist | SendReply | Trace | Publish

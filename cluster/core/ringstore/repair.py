@@ -13,19 +13,19 @@ from collections import deque
 
 import msgspec
 
-from cluster.core.ringstore.cells import Cell, Row, merged, newer_cells, newest_stamp
-from cluster.core.ringstore.messages import DifferingRows, Leaves, Mutate
+from cluster.core.ringstore.cells import Cell, Row, merge_rows, newer_cells, newest_stamp
+from cluster.core.ringstore.messages import DifferingRows, LeafHashes, Mutate
 from cluster.core.ringstore.node_state import LEAVES, NodeState, leaf_of
 from cluster.core.types import MS, Micros, NodeId
 
 SESSIONS_MAX = 4
-PATIENCE_US: Micros = 1_000 * MS
+RESPONSE_TIMEOUT_US: Micros = 1_000 * MS
 # Row limit per response. At least one leaf is always sent, and the remaining leaves wait for the next round.
 ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """A repair session for one range. `heard` holds the responses received so far."""
+    """A repair session for one range. `on_response` holds the responses received so far."""
 
     range: int
     peers: tuple[NodeId, ...]
@@ -41,20 +41,20 @@ class Repairs:
         self._sessions: dict[int, RangeComparison] = {}
         self._waiting: deque[int] = deque()
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Schedule the first repair, with jitter so that nodes that start together do not repair at the same time."""
         every_us = self._state.policy.repair_every_us
         if every_us:
             self._state.call_later(
-                every_us // 2 + self._state.dice.randrange(every_us // 2 + 1), self._compare_periodically
+                every_us // 2 + self._state.rng.randrange(every_us // 2 + 1), self._compare_periodically
             )
 
     def _compare_periodically(self) -> None:
         if self._state.policy.repair_every_us:
-            self.compare()
+            self.start_round()
             self._state.call_later(self._state.policy.repair_every_us, self._compare_periodically)
 
-    def compare(self) -> None:
+    def start_round(self) -> None:
         """Start repairing every range for which this node is the first live replica."""
         state = self._state
         for number in state.placement.ranges:
@@ -75,10 +75,10 @@ class Repairs:
             id = state.next_id()
             self._sessions[id] = session = RangeComparison(number, peers, state.rows.leaves(number))
             for peer in peers:
-                state.send(peer, Leaves(id, *state.placement.span(number), session.hashes))
-            state.call_later(PATIENCE_US, self._repair_differences, id)
+                state.send(peer, LeafHashes(id, *state.placement.span(number), session.hashes))
+            state.call_later(RESPONSE_TIMEOUT_US, self._repair_differences, id)
 
-    def answer(self, sender: NodeId, asked: Leaves) -> None:
+    def on_request(self, sender: NodeId, asked: LeafHashes) -> None:
         """Compare a peer's leaf hashes with the local ones, and respond with the rows in the leaves that differ."""
         state = self._state
         number = state.placement.range_with_span(asked.after, asked.end)
@@ -93,7 +93,7 @@ class Repairs:
                 rows |= state.rows.rows_in_leaves(number, (leaf,))
         state.send(sender, DifferingRows(asked.id, leaves, rows))
 
-    def heard(self, sender: NodeId, differs: DifferingRows) -> None:
+    def on_response(self, sender: NodeId, differs: DifferingRows) -> None:
         session = self._sessions.get(differs.id)
         if session is not None and sender in session.peers:
             session.heard[sender] = differs
@@ -113,7 +113,7 @@ class Repairs:
                 state.node: own.get(key, {}),
                 **{node: _row_held_by_peer(differs, key, own) for node, differs in session.heard.items()},
             }
-            merged_row = self._maybe_restamp(merged(held.values()))
+            merged_row = self._maybe_restamp(merge_rows(held.values()))
             for node, row in held.items():
                 if missing := newer_cells(row, merged_row):
                     state.send(node, Mutate(state.next_id(), key, missing, "repair"))

@@ -15,7 +15,7 @@ import msgspec
 from cluster.core.types import NodeId
 
 
-class Standing(IntEnum):
+class MemberStatus(IntEnum):
     """A node's status in the ring, in lifecycle order."""
 
     JOINING = 1  # receives writes as a pending replica, but serves no reads
@@ -30,7 +30,7 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
     """A node's ring entry. A removed node rejoins with the next `epoch`."""
 
     epoch: int
-    standing: Standing
+    standing: MemberStatus
     dc: str = "dc1"
     rack: str = "r1"
     tokens: tuple[int, ...] = ()
@@ -48,7 +48,7 @@ def newer_member(one: Member | None, other: Member) -> Member:
     return other if other.tokens else msgspec.structs.replace(one, epoch=other.epoch, standing=other.standing)
 
 
-def joined(ring: Ring, news: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
+def merge_ring(ring: Ring, news: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
     """Return a copy of `ring` with the entries in `news` merged in."""
     after = dict(ring)
     for node, member in news:

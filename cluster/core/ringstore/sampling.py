@@ -9,8 +9,8 @@ from cluster.core.ringstore.messages import Sample, Sampled
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import MS, Micros, NodeId
 
-EVERY_US: Micros = 500 * MS
-SHARE = 100  # sample one key in this many, and at least one
+SAMPLE_INTERVAL_US: Micros = 500 * MS
+KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
 
 
 class Sampling:
@@ -20,13 +20,13 @@ class Sampling:
         self._state = state
         self._pending_samples: dict[int, tuple[str, NodeId]] = {}
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Start the sampling timer. Call once, at startup."""
-        self._state.call_later(EVERY_US, self._sample_periodically)
+        self._state.call_later(SAMPLE_INTERVAL_US, self._sample_periodically)
 
     def _sample_periodically(self) -> None:
         self.sample_keys()
-        self._state.call_later(EVERY_US, self._sample_periodically)
+        self._state.call_later(SAMPLE_INTERVAL_US, self._sample_periodically)
 
     def sample_keys(self) -> None:
         """Send the digests of random keys to remote replicas. Also called when a suspected node is marked up."""
@@ -34,7 +34,7 @@ class Sampling:
         keys = state.rows.keys()
         if not state.policy.inconsistency_metric or not keys:
             return
-        for key in state.dice.sample(keys, max(1, len(keys) // SHARE)):
+        for key in state.rng.sample(keys, max(1, len(keys) // KEYS_PER_SAMPLE)):
             remote = [
                 node
                 for node in state.placement.of(key).natural
@@ -42,16 +42,16 @@ class Sampling:
             ]
             if remote:
                 id = state.next_id()
-                node = remote[state.dice.randrange(len(remote))]
+                node = remote[state.rng.randrange(len(remote))]
                 self._pending_samples[id] = key, node
                 state.send(node, Sample(id, key, state.rows.digest(key)))
-                state.call_later(EVERY_US, self._forget_sample, id)
+                state.call_later(SAMPLE_INTERVAL_US, self._forget_sample, id)
 
-    def answer(self, sender: NodeId, sample: Sample) -> None:
+    def on_request(self, sender: NodeId, sample: Sample) -> None:
         """Reply whether the local row has the sampled digest."""
         self._state.send(sender, Sampled(sample.id, self._state.rows.digest(sample.key) == sample.digest))
 
-    def heard(self, sampled: Sampled) -> None:
+    def on_response(self, sampled: Sampled) -> None:
         key, node = self._pending_samples.pop(sampled.id, ("", ""))
         if node and not sampled.same:
             self._state.trace("mismatch", key=key, other=node)

@@ -18,12 +18,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from cluster.core.policy import RingstorePolicy
-from cluster.core.ringstore.messages import Message, Shadow, ShadowAsk
+from cluster.core.ringstore.messages import Message, ShadowRequest, ShadowResponse
 from cluster.core.ringstore.ready import GaveUp, Send, Trace
-from cluster.core.ringstore.ring import Ring, Standing
+from cluster.core.ringstore.ring import MemberStatus, Ring
 from cluster.core.types import MS, Micros, NodeId
 
-ASK_EVERY_US: Micros = 200 * MS
+REQUEST_INTERVAL_US: Micros = 200 * MS
 NEVER_US: Micros = 1 << 62
 EXIT = "exit"
 
@@ -42,7 +42,7 @@ class ShadowRound:
         self._node = node
         self._policy = policy
         self._members = tuple(
-            other for other, member in ring.items() if member.standing is not Standing.LEFT and other != node
+            other for other, member in ring.items() if member.standing is not MemberStatus.LEFT and other != node
         )
         self._majority = (len(self._members) + 1) // 2 + 1
         self._set_seeds(seeds)
@@ -71,11 +71,11 @@ class ShadowRound:
             if self._targets != self._nodes_traced:
                 self._nodes_traced = self._targets
                 effects.append(Trace("shadow", {"asks": list(self._targets)}))
-            self._next_request_us = now + ASK_EVERY_US
-            effects += [Send(other, ShadowAsk()) for other in self._targets]
+            self._next_request_us = now + REQUEST_INTERVAL_US
+            effects += [Send(other, ShadowRequest()) for other in self._targets]
         return effects + self._check_exit_conditions(now)
 
-    def named(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | GaveUp]:
+    def on_seeds(self, seeds: Iterable[NodeId], now: Micros) -> list[Send | Trace | GaveUp]:
         """Replace the seeds with those from a registry, and contact them immediately."""
         if self._is_finished:
             return []
@@ -83,17 +83,17 @@ class ShadowRound:
         self._next_request_us = min(self._next_request_us, now)
         return self.tick(now)
 
-    def heard(self, sender: NodeId, message: Message, now: Micros) -> list[Send | Trace | GaveUp]:
+    def on_message(self, sender: NodeId, message: Message, now: Micros) -> list[Send | Trace | GaveUp]:
         """Handle a shadow request or response. Ignore all other messages, because this node is not serving."""
         effects: list[Send | Trace | GaveUp] = []
         if self._is_finished:
             return effects
-        if isinstance(message, Shadow) and message.live:
+        if isinstance(message, ShadowResponse) and message.live:
             self.found = message.ring
             return self._start_serving(f"{sender} serves")
-        if isinstance(message, ShadowAsk):
-            effects.append(Send(sender, Shadow(False)))
-        elif not isinstance(message, Shadow):
+        if isinstance(message, ShadowRequest):
+            effects.append(Send(sender, ShadowResponse(False)))
+        elif not isinstance(message, ShadowResponse):
             return effects
         self._waiting.add(sender)
         return effects + self._check_exit_conditions(now)

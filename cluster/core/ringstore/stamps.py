@@ -17,7 +17,7 @@ CLOCKS = (WALL, NTP, HYBRID)
 AHEAD_MAX_US: Micros = 10 * SECOND
 
 
-class Stamps:
+class TimestampGenerator:
     """A source of increasing timestamps.
 
     Attributes:
@@ -38,7 +38,7 @@ class Stamps:
         self._last = max(self._last + 1, now, after + 1)
         return self._last
 
-    def seen(self, stamp: int, wall: Micros) -> None:
+    def observe(self, stamp: int, wall: Micros) -> None:
         """Advance a hybrid clock to a timestamp from a cell or reply. Other clocks ignore it."""
         if self._clock != HYBRID:
             return

@@ -12,13 +12,13 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.core.ringstore.messages import StreamAsk, StreamPart
+from cluster.core.ringstore.messages import StreamPage, StreamRequest
 from cluster.core.ringstore.node_state import NodeState
-from cluster.core.ringstore.ring import Standing
+from cluster.core.ringstore.ring import MemberStatus
 from cluster.core.types import MS, Micros, NodeId
 
 PAGE_ROWS = 256
-AGAIN_US: Micros = 500 * MS
+RETRY_INTERVAL_US: Micros = 500 * MS
 
 
 class RangeTransfer(msgspec.Struct):
@@ -50,7 +50,7 @@ class Streams:
         """Start streaming range `number`, and call `then` once all of its rows are durable."""
         state = self._state
         natural = state.placement.replicas(number).natural
-        removed = [node for node in natural if state.placement.ring[node].standing is Standing.REMOVING]
+        removed = [node for node in natural if state.placement.ring[node].standing is MemberStatus.REMOVING]
         sources = [node for node in natural if node != state.node and node not in removed]
         id = state.next_id()
         enough = min(len(sources), len(natural) - (len(natural) // 2 + 1) + 1)
@@ -64,18 +64,18 @@ class Streams:
             return
         for node, after in transfer.after.items():
             if node not in transfer.done and self._state.alive(node):
-                self._state.send(node, StreamAsk(id, *transfer.span, after))
-        self._state.call_later(AGAIN_US, self._request_pages, id)
+                self._state.send(node, StreamRequest(id, *transfer.span, after))
+        self._state.call_later(RETRY_INTERVAL_US, self._request_pages, id)
         self._finish_if_complete(id, transfer)
 
-    def answer(self, sender: NodeId, asked: StreamAsk) -> None:
+    def on_request(self, sender: NodeId, asked: StreamRequest) -> None:
         """Send the requested page of local rows."""
         state = self._state
         keys = sorted(key for key in state.rows.keys_in_range(asked.after, asked.end) if key > asked.after_key)
         page = {key: dict(state.rows.get(key)) for key in keys[:PAGE_ROWS]}
-        state.send(sender, StreamPart(asked.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
+        state.send(sender, StreamPage(asked.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
 
-    def heard(self, sender: NodeId, part: StreamPart) -> None:
+    def on_page(self, sender: NodeId, part: StreamPage) -> None:
         transfer = self._transfers.get(part.id)
         if transfer is None or sender not in transfer.after or sender in transfer.done:
             return
@@ -83,7 +83,7 @@ class Streams:
         self._state.persist(rows=tuple(part.rows.items()))
         if part.next_key:
             transfer.after[sender] = part.next_key
-            self._state.send(sender, StreamAsk(part.id, *transfer.span, part.next_key))
+            self._state.send(sender, StreamRequest(part.id, *transfer.span, part.next_key))
             return
         transfer.done.add(sender)
         self._finish_if_complete(part.id, transfer)

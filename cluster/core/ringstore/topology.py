@@ -19,24 +19,24 @@ from collections.abc import Callable
 
 import msgspec
 
-from cluster.core.ringstore.messages import Refused
+from cluster.core.ringstore.messages import Rejected
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.ready import Publish
-from cluster.core.ringstore.ring import Member, Standing
+from cluster.core.ringstore.ring import Member, MemberStatus
 from cluster.core.ringstore.streaming import Streams
 from cluster.core.types import MS, Micros, NodeId
 
 # Delay before deciding a removal. A partitioned node convicts its peers one by one, and would still see a majority if
 # it decided at the first conviction.
-DECIDE_US: Micros = 150 * MS
+REMOVAL_DELAY_US: Micros = 150 * MS
 
 # Time allowed for a ring change to reach every live coordinator.
 SETTLE_US: Micros = 300 * MS
 # Gossip keys.
-RING = "ring"  # the author's own ring entry
-GONE = "gone"  # "gone/<node>": that node is being removed or has left
-GOT = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
-_CHANGING_STANDINGS = (Standing.JOINING, Standing.FILLED, Standing.REMOVING)
+RING_KEY = "ring"  # the author's own ring entry
+REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
+STREAMED_KEY = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
+_CHANGING_STANDINGS = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.REMOVING)
 
 
 class Topology:
@@ -53,27 +53,27 @@ class Topology:
     @property
     def serves(self) -> bool:
         """Whether this node coordinates requests. It does not after its removal, or while it is joining."""
-        return self._own_member.standing in (Standing.FILLED, Standing.NORMAL, Standing.LEAVING)
+        return self._own_member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING)
 
     @property
     def _own_member(self) -> Member:
         return self._state.placement.ring[self._state.node]
 
-    def begin(self) -> None:
+    def start(self) -> None:
         """Resume the ring changes that were in progress before a restart. Call once, at startup."""
         state = self._state
         for node, member in state.placement.ring.items():
-            if node != state.node and member.standing in (Standing.REMOVING, Standing.LEFT):
-                state.effects.append(Publish(f"{GONE}/{node}", _without_tokens(member)))
-        if self._own_member.standing is Standing.JOINING:
+            if node != state.node and member.standing in (MemberStatus.REMOVING, MemberStatus.LEFT):
+                state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(member)))
+        if self._own_member.standing is MemberStatus.JOINING:
             self._announce_joining(self._own_member)
-        elif self._own_member.standing is Standing.FILLED:
+        elif self._own_member.standing is MemberStatus.FILLED:
             self._announce_filled(self._own_member)
-        self.changed()
+        self.on_ring_changed()
 
     # ---- removal ------------------------------------------------------------------------------------------------
 
-    def suspected(self, dead: set[NodeId]) -> None:
+    def on_suspected(self, dead: set[NodeId]) -> None:
         """Recheck removals that waited for newly suspected nodes. With `removal_on_suspicion`, remove those nodes."""
         for node, epoch in tuple(self._streamed_by):
             self._end_removal_if_complete(node, epoch)
@@ -81,7 +81,7 @@ class Topology:
             self._schedule_removal_decision(dead)
 
     def _schedule_removal_decision(self, dead: set[NodeId]) -> None:
-        self._state.call_later(DECIDE_US, self._decide_removal, dead, self._state.now + DECIDE_US)
+        self._state.call_later(REMOVAL_DELAY_US, self._decide_removal, dead, self._state.now + REMOVAL_DELAY_US)
 
     def _decide_removal(self, dead: set[NodeId], due_us: Micros) -> None:
         """Remove one suspected node if this is the first live member and it sees a live majority.
@@ -90,14 +90,16 @@ class Topology:
         """
         state = self._state
         ring = state.placement.ring
-        gone = [node for node in sorted(dead) if node in state.dead and ring[node].standing is Standing.NORMAL]
+        gone = [node for node in sorted(dead) if node in state.dead and ring[node].standing is MemberStatus.NORMAL]
         if not gone:
             return
-        if state.now > due_us + DECIDE_US or any(member.standing in _CHANGING_STANDINGS for member in ring.values()):
+        if state.now > due_us + REMOVAL_DELAY_US or any(
+            member.standing in _CHANGING_STANDINGS for member in ring.values()
+        ):
             self._schedule_removal_decision(dead)
             return
-        members = [node for node, member in ring.items() if member.standing is not Standing.LEFT]
-        live = [node for node in members if state.alive(node) and ring[node].standing is Standing.NORMAL]
+        members = [node for node, member in ring.items() if member.standing is not MemberStatus.LEFT]
+        live = [node for node in members if state.alive(node) and ring[node].standing is MemberStatus.NORMAL]
         majority = 2 * len(live) > len(members) or state.policy.removal_without_majority
         if majority and live[:1] == [state.node]:
             self.remove(gone[0])
@@ -106,22 +108,22 @@ class Topology:
     def remove(self, node: NodeId) -> None:
         """Persist the decision to remove `node`, then announce it."""
         state = self._state
-        gone = msgspec.structs.replace(state.placement.ring[node], standing=Standing.REMOVING)
+        gone = msgspec.structs.replace(state.placement.ring[node], standing=MemberStatus.REMOVING)
         state.trace("removing", of=node, epoch=gone.epoch)
         state.persist(lambda: self._publish_removal(node, gone), removed=((node, gone.epoch),), ring=((node, gone),))
 
     def _publish_removal(self, node: NodeId, gone: Member) -> None:
-        self._state.effects.append(Publish(f"{GONE}/{node}", _without_tokens(gone)))
+        self._state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(gone)))
         self._state.update_ring(((node, gone),))
-        self.changed()
+        self.on_ring_changed()
 
-    def changed(self) -> None:
+    def on_ring_changed(self) -> None:
         """React to a ring change: stream the ranges gained from a removal, or rejoin if this node has left."""
         for node, member in self._state.placement.ring.items():
-            if node == self._state.node and member.standing is Standing.LEFT:
+            if node == self._state.node and member.standing is MemberStatus.LEFT:
                 self._rejoin(member)
             elif (
-                member.standing is Standing.REMOVING
+                member.standing is MemberStatus.REMOVING
                 and node != self._state.node
                 and (node, member.epoch) not in self._removals_seen
             ):
@@ -137,15 +139,15 @@ class Topology:
         def fetched(number: int) -> None:
             waiting.discard(number)
             if not waiting:
-                state.effects.append(Publish(f"{GOT}/{node}", Member(epoch, Standing.REMOVING)))
-                self.record_gain_fetched(state.node, node, epoch)
+                state.effects.append(Publish(f"{STREAMED_KEY}/{node}", Member(epoch, MemberStatus.REMOVING)))
+                self.record_ranges_streamed(state.node, node, epoch)
 
         for number in gained:
             self._streams.fetch(number, lambda number=number: fetched(number))  # type: ignore[misc]
         if not gained:
             fetched(-1)
 
-    def record_gain_fetched(self, author: NodeId, node: NodeId, epoch: int) -> None:
+    def record_ranges_streamed(self, author: NodeId, node: NodeId, epoch: int) -> None:
         """Record that `author` has streamed its gained ranges, and complete the removal if it was the last."""
         self._streamed_by.setdefault((node, epoch), set()).add(author)
         self._end_removal_if_complete(node, epoch)
@@ -155,36 +157,36 @@ class Topology:
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
-        active = [one for one, member in ring.items() if member.standing in (Standing.FILLED, Standing.NORMAL)]
+        active = [one for one, member in ring.items() if member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)]
         live = [one for one in active if state.alive(one)]
         pending = [one for number in state.placement.ranges for one in state.placement.replicas(number).pending]
         gaining = [one for one in pending if one in active]
-        in_progress = ring[node].standing is Standing.REMOVING and ring[node].epoch == epoch
+        in_progress = ring[node].standing is MemberStatus.REMOVING and ring[node].epoch == epoch
         if in_progress and live[:1] == [state.node] and streamed.issuperset((*live, *gaining)):
-            left = msgspec.structs.replace(ring[node], standing=Standing.LEFT)
+            left = msgspec.structs.replace(ring[node], standing=MemberStatus.LEFT)
             state.trace("left", of=node, epoch=epoch)
             self._publish_removal(node, left)
 
     # ---- rejoining ----------------------------------------------------------------------------------------------
 
-    def refuses(self, sender: NodeId, id: int) -> Refused | None:
+    def rejection_for(self, sender: NodeId, id: int) -> Rejected | None:
         """Return the rejection for request `id` if `sender` was removed, otherwise None."""
         member = self._state.placement.ring.get(sender)
-        if member is None or member.standing not in (Standing.REMOVING, Standing.LEFT):
+        if member is None or member.standing not in (MemberStatus.REMOVING, MemberStatus.LEFT):
             return None
-        return Refused(id, member)
+        return Rejected(id, member)
 
-    def refused(self, member: Member) -> None:
+    def on_rejected(self, member: Member) -> None:
         """Adopt the removal of this node that a peer's rejection reports, unless it is from another epoch."""
         if member.epoch == self._own_member.epoch and member.standing > self._own_member.standing:
             self._state.update_ring(((self._state.node, member),))
             self._state.trace("removed", epoch=member.epoch)
-            self.changed()
+            self.on_ring_changed()
 
     def _rejoin(self, left: Member) -> None:
         """Wipe the data and rejoin in the next epoch. The wipe is persisted first, so a crash cannot keep old rows."""
         state = self._state
-        joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=Standing.JOINING)
+        joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
         state.trace("wiped", rows=len(state.rows))
         self._forget()
         state.persist(wipe=True)
@@ -193,7 +195,7 @@ class Topology:
 
     def _announce_joining(self, joining: Member) -> None:
         state = self._state
-        state.effects.append(Publish(RING, joining))
+        state.effects.append(Publish(RING_KEY, joining))
         state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
 
     def _stream_pending_ranges(self, joining: Member) -> None:
@@ -211,7 +213,7 @@ class Topology:
             if not waiting and state.placement.ring != ring:
                 state.call_later(SETTLE_US, self._stream_pending_ranges, joining)
             elif not waiting:
-                filled = msgspec.structs.replace(joining, standing=Standing.FILLED)
+                filled = msgspec.structs.replace(joining, standing=MemberStatus.FILLED)
                 state.update_ring(((state.node, filled),))
                 state.persist(lambda: self._announce_filled(filled))
 
@@ -221,7 +223,7 @@ class Topology:
     def _announce_filled(self, filled: Member) -> None:
         """Announce that this node has streamed its ranges and serves reads."""
         state = self._state
-        state.effects.append(Publish(RING, filled))
+        state.effects.append(Publish(RING_KEY, filled))
         state.trace("joined", epoch=filled.epoch, rows=len(state.rows))
         state.call_later(SETTLE_US, self._become_normal, filled)
 
@@ -229,9 +231,9 @@ class Topology:
         """Complete the join. All coordinators read from this node, so displaced replicas no longer need writes."""
         state = self._state
         if self._own_member == filled:
-            normal = msgspec.structs.replace(filled, standing=Standing.NORMAL)
+            normal = msgspec.structs.replace(filled, standing=MemberStatus.NORMAL)
             state.update_ring(((state.node, normal),))
-            state.persist(lambda: state.effects.append(Publish(RING, normal)))
+            state.persist(lambda: state.effects.append(Publish(RING_KEY, normal)))
 
 
 def _without_tokens(member: Member) -> Member:

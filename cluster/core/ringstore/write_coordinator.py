@@ -13,7 +13,7 @@ import msgspec
 
 from cluster.core.ringstore.cells import Cell
 from cluster.core.ringstore.hints import Hints
-from cluster.core.ringstore.levels import AnswersNeeded, need
+from cluster.core.ringstore.levels import RequiredResponses, required_responses
 from cluster.core.ringstore.messages import Mutate, Reply, Write
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Replicas
@@ -35,7 +35,7 @@ class PendingWrite(msgspec.Struct):
     key: str
     cells: dict[str, Cell]
     stamp: int
-    need: AnswersNeeded
+    need: RequiredResponses
     silent: list[NodeId]
     heard: list[NodeId] = []
     answered: bool = False
@@ -53,13 +53,13 @@ class WriteCoordinator:
         state = self._state
         replicas = state.placement.of(write.key)
         live = Replicas(replicas.natural, tuple(node for node in replicas.pending if state.alive(node)))
-        required = need(write.level, live, state.own_dc, state.placement.dc_of, pending=True)
+        required = required_responses(write.level, live, state.own_dc, state.placement.dc_of, pending=True)
         if len(self._pending_writes) >= IN_FLIGHT_MAX:
-            state.answer(token, Reply("fail", "overloaded"))
+            state.reply(token, Reply("fail", "overloaded"))
             return
         targets = [node for node in (*live.natural, *live.pending) if state.alive(node)]
-        if not required.met(map(state.placement.dc_of, targets)):
-            state.answer(
+        if not required.is_met_by(map(state.placement.dc_of, targets)):
+            state.reply(
                 token, Reply("fail", f"unavailable: {len(targets)} of {len(replicas.natural)} replicas are alive")
             )
             return
@@ -71,10 +71,10 @@ class WriteCoordinator:
             state.send(node, Mutate(id, write.key, cells))
         for node in replicas.natural:
             if not state.alive(node):
-                self._hints.keep(node, write.key, cells)
+                self._hints.store(node, write.key, cells)
         state.call_later(state.policy.write_timeout_us, self._on_timeout, id)
 
-    def applied(self, sender: NodeId, id: int) -> bool:
+    def on_ack(self, sender: NodeId, id: int) -> bool:
         """Count an acknowledgement, and return whether it belongs to a pending write."""
         pending_write = self._pending_writes.get(id)
         if pending_write is None:
@@ -82,13 +82,15 @@ class WriteCoordinator:
         if sender in pending_write.silent:
             pending_write.silent.remove(sender)
             pending_write.heard.append(sender)
-        if not pending_write.answered and pending_write.need.met(map(self._state.placement.dc_of, pending_write.heard)):
+        if not pending_write.answered and pending_write.need.is_met_by(
+            map(self._state.placement.dc_of, pending_write.heard)
+        ):
             self._reply_to_client(pending_write, Reply("ok", "", pending_write.stamp, nodes=tuple(pending_write.heard)))
         if not pending_write.silent:
             del self._pending_writes[id]
         return True
 
-    def refused(self, sender: NodeId, id: int) -> None:
+    def on_rejected(self, sender: NodeId, id: int) -> None:
         """Record a rejection. It counts as a response, so no hint is stored for that replica."""
         pending_write = self._pending_writes.get(id)
         if pending_write is not None and sender in pending_write.silent:
@@ -109,9 +111,9 @@ class WriteCoordinator:
                 ),
             )
         for node in pending_write.silent:
-            self._hints.keep(node, pending_write.key, pending_write.cells)
+            self._hints.store(node, pending_write.key, pending_write.cells)
 
     def _reply_to_client(self, pending_write: PendingWrite, reply: Reply) -> None:
         pending_write.answered = True
-        self._state.answer(pending_write.token, reply)
+        self._state.reply(pending_write.token, reply)
         self._state.trace("write", key=pending_write.key, outcome=reply.outcome, acks=list(reply.nodes))

@@ -15,12 +15,12 @@ from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import leader_of, observers
-from cluster.telemetry.times import seconds
+from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 
 WRITES_STOPPED_US: Micros = 1 * SECOND
-LIGHT = "expectations"
+CHECK_NAME = "expectations"
 CANCELLED = CommandResult(CommandOutcome.CANCELLED, "the 'every' command ended first")
 # How early a line may arrive in a live lab, relative to an earlier line.
 _JITTER_US: Micros = 25 * MS
@@ -96,7 +96,7 @@ class ExpectationCheck:
             seen = _describe_nodes(self.expect, view)
         else:
             seen = "no write was acknowledged" if self.last_write_us is None else "writes were still acknowledged"
-        return f"after {seconds(now_us - self.began_us)} {seen}"
+        return f"after {format_duration(now_us - self.began_us)} {seen}"
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
         """Describe the state if it meets a `within` or breaks a `for`; otherwise return ""."""
@@ -109,7 +109,7 @@ class ExpectationCheck:
         if is_decided_by_write:
             if self._first_write_us is None:
                 return ""
-            return f"a write was acknowledged after {seconds(self._first_write_us - self.began_us)}"
+            return f"a write was acknowledged after {format_duration(self._first_write_us - self.began_us)}"
         return self._past_stall or self._find_stall(now_us)
 
     def _find_stall(self, now_us: Micros) -> str:
@@ -118,14 +118,14 @@ class ExpectationCheck:
         if now_us - last_us < stall_us:
             return ""
         if self.last_write_us is None:
-            return f"no write was acknowledged for {seconds(stall_us)}"
+            return f"no write was acknowledged for {format_duration(stall_us)}"
         return (
-            f"writes stopped after {seconds(last_us - self.began_us)}: "
-            f"none was acknowledged in the next {seconds(stall_us)}"
+            f"writes stopped after {format_duration(last_us - self.began_us)}: "
+            f"none was acknowledged in the next {format_duration(stall_us)}"
         )
 
 
-def leader_in_office(view: ClusterView) -> NodeId | None:
+def effective_leader(view: ClusterView) -> NodeId | None:
     """Return the leader if it is healthy and reaches a quorum of healthy voters in both directions."""
     leader = leader_of(view)
     if leader is None or view.lab is None:
@@ -159,13 +159,13 @@ def _process_state(view: ClusterView, node: NodeId) -> str:
 def _state_holds(expect: Expect, view: ClusterView) -> bool:
     if expect.targets:
         return all(_has_state(view, node, expect.what) != expect.absent for node in expect.targets)
-    return (leader_in_office(view) is None) == expect.absent
+    return (effective_leader(view) is None) == expect.absent
 
 
 def _has_state(view: ClusterView, node: NodeId, what: str) -> bool:
     match what:
         case "leader":
-            return leader_in_office(view) == node
+            return effective_leader(view) == node
         case "voter":
             return view.lab is not None and node in view.lab.voters
         case "suspected":
@@ -183,7 +183,7 @@ def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:
 
 def _describe_nodes(expect: Expect, view: ClusterView) -> str:
     if expect.what == "leader":
-        leader = leader_in_office(view)
+        leader = effective_leader(view)
         if leader is not None:
             return f"{leader} is the leader"
         claimant = leader_of(view)

@@ -13,7 +13,7 @@ from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.roster import leader_of
-from cluster.telemetry.times import seconds
+from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import ClusterView
 
 # For leader requests, `put` and `get`.
@@ -95,7 +95,7 @@ class LeaderRequest:
         return f"{'committed' if self._sent_to else 'nothing to change'}: voters {view.group.membership}"
 
     def _describe_timeout(self, view: ClusterView) -> str:
-        timeout = seconds(COMMAND_TIMEOUT_US)
+        timeout = format_duration(COMMAND_TIMEOUT_US)
         leader = leader_of(view)
         if self._is_in_progress(view):
             if isinstance(self.command, model.Transfer):

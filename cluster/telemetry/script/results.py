@@ -151,12 +151,12 @@ class ScriptTracker:
             return False
         index = self._pending.pop(done.request)
         if isinstance(self.lines[index].command, model.Every) and done.fault:
-            self._repetitions[repetition_seat(done.fault)] = index
+            self._repetitions[repetition_client_name(done.fault)] = index
         else:
             self.results.add(index, done.result)
         return True
 
 
-def repetition_seat(fault: int) -> str:
+def repetition_client_name(fault: int) -> str:
     """Return the client name under which the `every` with this fault number submits its commands."""
     return f"#{fault}"

@@ -18,7 +18,7 @@ import asyncio
 from typing import Any
 
 from scenarios.kit.process import Process
-from scenarios.kit.traffic import Traffic, pipelines
+from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 EDGE = "edge"
 LANES = 8
@@ -26,7 +26,7 @@ PARTNERS = "203.0.113."
 ABUSERS = "198.51.100."
 
 
-def visitor(number: int) -> str:
+def visitor_ip(number: int) -> str:
     """Return a visitor's IP address, counting up from 198.18.0.1 with 250 addresses per /24."""
     return f"198.18.{number // 250}.{number % 250 + 1}"
 
@@ -63,5 +63,7 @@ def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
 
 def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
     """Order pipelines round-robin: every client's first pipeline, then every client's second, and so on."""
-    parts = [(turn, ip, part) for ip, requests in requests_by_ip for turn, part in enumerate(pipelines(requests))]
+    parts = [
+        (turn, ip, part) for ip, requests in requests_by_ip for turn, part in enumerate(split_into_pipelines(requests))
+    ]
     return [(ip, part) for _, ip, part in sorted(parts, key=lambda one: one[0])]

@@ -17,14 +17,14 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.aggregation.cms_collateral.callers import PARTNERS
-from scenarios.aggregation.cms_collateral.sketched import Settings, SketchedWindows
+from scenarios.aggregation.cms_collateral.sketched import Settings, SketchLimiter
 from scenarios.kit import gateway
 from scenarios.kit.limiter import Limit
 from scenarios.kit.process import Process
 from scenarios.kit.sketch.count_min import CountMin, Shape, positions
 
 LIMIT = 100  # requests per IP address per window
-CONTRACT = 1_000  # a partner's quota per window
+PARTNER_QUOTA = 1_000  # a partner's quota per window
 ALARM_AT = 80  # above this error bound, a visitor with 20 requests could exceed the limit
 LEVELS = 9
 
@@ -40,8 +40,8 @@ async def main(process: Process) -> None:
             process.toggle("allowlist") == "exact",
         )
 
-    limiter = SketchedWindows(
-        Limit(LIMIT, args["period_ms"]), lambda ip: CONTRACT if ip.startswith(PARTNERS) else None, settings
+    limiter = SketchLimiter(
+        Limit(LIMIT, args["period_ms"]), lambda ip: PARTNER_QUOTA if ip.startswith(PARTNERS) else None, settings
     )
 
     async def monitor_sketch() -> None:
@@ -63,11 +63,11 @@ async def main(process: Process) -> None:
 
 def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
     for number, (row, marked) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
-        cells = {"levels": "".join(map(level, row)), "marked": [marked]}
+        cells = {"levels": "".join(map(heat_level, row)), "marked": [marked]}
         process.trace("sketch.row", row=f"row {number}", stands_at=row[marked], cells=cells)
 
 
-def level(count: int) -> str:
+def heat_level(count: int) -> str:
     """Map a counter to a heat map level: 0 if unused, 1 to 8 up to the limit, and 9 above it."""
     if count > LIMIT:
         return str(LEVELS)

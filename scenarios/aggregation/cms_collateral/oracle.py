@@ -18,9 +18,9 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, once_e
 CLIENTS = ("visitors", "partners", "abusers", "again")
 LIMIT = 100
 WINDOWS = 2  # a run can span two rate-limit windows
-CONTRACT = 1_000
-VISITOR_ASKS_MAX = 20
-ALARM_AT = LIMIT - VISITOR_ASKS_MAX
+PARTNER_QUOTA = 1_000
+VISITOR_REQUESTS_MAX = 20
+ALARM_AT = LIMIT - VISITOR_REQUESTS_MAX
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -88,7 +88,7 @@ def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, 
         ip = line["value"]["user"]
         kind = callers[ip]["kind"]
         requests = callers[ip]["requests"]
-        if ip not in reported and requests <= (CONTRACT if kind == "partner" else LIMIT):
+        if ip not in reported and requests <= (PARTNER_QUOTA if kind == "partner" else LIMIT):
             reported.add(ip)
             yield Evidence(
                 f"{kind}_refused",

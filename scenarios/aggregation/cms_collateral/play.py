@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from typing import Any
 
-from scenarios.aggregation.cms_collateral.callers import ABUSERS, PARTNERS, visitor
+from scenarios.aggregation.cms_collateral.callers import ABUSERS, PARTNERS, visitor_ip
 from scenarios.model import Metamorphic
 
 
@@ -13,7 +13,9 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Return the clients. The list is not random, because the incident depends on specific hash collisions."""
     partners = [{"ip": f"{PARTNERS}{number}", "kind": "partner", "requests": 300} for number in range(1, 81)]
     abusers = [{"ip": f"{ABUSERS}{number}", "kind": "abuser", "requests": 400} for number in range(1, 11)]
-    visitors = [{"ip": visitor(number), "kind": "visitor", "requests": 3 + number * 7 % 18} for number in range(1_500)]
+    visitors = [
+        {"ip": visitor_ip(number), "kind": "visitor", "requests": 3 + number * 7 % 18} for number in range(1_500)
+    ]
     return [*partners, *abusers, *visitors]
 
 

@@ -30,7 +30,7 @@ class Settings(msgspec.Struct, frozen=True):
     exact: bool
 
 
-class SketchedWindows:
+class SketchLimiter:
     """The sketch-based limiter. `listed` returns an allowlisted client's quota, or None if `limit` applies."""
 
     def __init__(self, limit: Limit, listed: Callable[[str], int | None], settings: Callable[[], Settings]) -> None:

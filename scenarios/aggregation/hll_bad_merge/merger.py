@@ -13,16 +13,23 @@ in Redis.
 
 from __future__ import annotations
 
-from scenarios.aggregation.hll_bad_merge.shard import KEPT_MS, key_of, tell
+from scenarios.aggregation.hll_bad_merge.shard import KEY_TTL_MS, redis_key, trace_sketch
 from scenarios.kit.calls import Caller
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.kit.sketch.hyperloglog import HyperLogLog, Incompatible, from_bytes, is_dense, merged, zipped
+from scenarios.kit.sketch.hyperloglog import (
+    HyperLogLog,
+    Incompatible,
+    from_bytes,
+    is_dense,
+    merge_sketches,
+    merge_unchecked,
+)
 
 # Store a binary string given as hex digits, because this project's Redis client only sends text.
 PUT = f"""
 local data = string.gsub(ARGV[1], '%x%x', function(pair) return string.char(tonumber(pair, 16)) end)
-return redis.call('SET', KEYS[1], data, 'PX', {KEPT_MS})
+return redis.call('SET', KEYS[1], data, 'PX', {KEY_TTL_MS})
 """
 # Merge KEYS[2..] into KEYS[1] and return the count and the hex-encoded sketch, or the error message. The destination is
 # deleted first because PFMERGE also treats it as a source.
@@ -61,28 +68,28 @@ async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog
     if method == "pfmerge":
         return await _merge_in_redis(process, shards, sketches)
     if method == "registers":
-        total = zipped(sketches)
+        total = merge_unchecked(sketches)
         for number, sketch in enumerate(sketches, 1):
-            tell(process, f"shard {number}", sketch, len(total.registers))
+            trace_sketch(process, f"shard {number}", sketch, len(total.registers))
     else:
-        total = merged(sketches, ask_seeds=method == "checked")
-    tell(process, "merged", total)
+        total = merge_sketches(sketches, ask_seeds=method == "checked")
+    trace_sketch(process, "merged", total)
     return total.estimate
 
 
 async def _merge_in_redis(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
     """Upload `sketches`, if any, and return the PFMERGE count. Raise `Incompatible` if Redis rejects a sketch."""
-    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
+    from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisPort(process.backends["redis"][0])
+    port = RedisClient(process.backends["redis"][0])
     await port.ping()
-    keys = [key_of(process, shard) for shard in shards]
+    keys = [redis_key(process, shard) for shard in shards]
     for key, sketch in zip(keys, sketches, strict=False):
         await port.script(PUT, (key,), sketch.to_bytes().hex())
-    response = await port.script(MERGE, (key_of(process, "all"), *keys))
+    response = await port.script(MERGE, (redis_key(process, "all"), *keys))
     if isinstance(response, str):
         raise Incompatible(f"Redis: {response}")
     count, digits = response
     if is_dense(string := bytes.fromhex(digits)):  # small sketches use the sparse encoding and are not displayed
-        tell(process, "merged", from_bytes(string))
+        trace_sketch(process, "merged", from_bytes(string))
     return int(count)

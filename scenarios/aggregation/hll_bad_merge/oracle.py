@@ -11,8 +11,8 @@ from __future__ import annotations
 from scenarios.records import Evidence, Judgement, Params, Records
 
 SHARDS = 10
-USERS_LEAST = 5_000
-REGISTERS_LEAST = {"mixed": 1 << 13, "14": 1 << 14}
+USERS_MIN = 5_000
+REGISTERS_MIN = {"mixed": 1 << 13, "14": 1 << 14}
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -33,7 +33,7 @@ def judge(records: Records, params: Params) -> Judgement:
     compatible = toggles["seed"] != "per_shard" and toggles["precision"] != "mixed"
     coverage = {
         "each of the 10 shards counted at least 5000 users": len(counted) == SHARDS
-        and all(len(users) >= USERS_LEAST for users in counted.values()),
+        and all(len(users) >= USERS_MIN for users in counted.values()),
         "the merge covered all 10 shards": [line["shards"] for line in merges] == [SHARDS],
     }
     finished = {
@@ -42,7 +42,7 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     fix_checks = {"a total was published, or the sketches were incompatible": bool(published) or not compatible}
     metrics: dict[str, int | float] = {"users": users}
-    tolerance = 3 * 1.04 / REGISTERS_LEAST[toggles["precision"]] ** 0.5
+    tolerance = 3 * 1.04 / REGISTERS_MIN[toggles["precision"]] ** 0.5
     violations = list[Evidence]()
     for line in published:
         error = (line["users"] - users) / max(1, users)

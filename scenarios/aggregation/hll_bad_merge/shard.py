@@ -23,12 +23,12 @@ from scenarios.kit.sketch.hyperloglog import HyperLogLog
 PRECISION = 14
 OLD_PRECISION = 13
 OLD_SHARDS = 2
-STRETCH = 128  # registers per heat map cell
+REGISTERS_PER_CELL = 128  # registers per heat map cell
 SHADES_PER_RANK = 2.6  # ten merged shards reach level 8 of 9
-KEPT_MS = 600_000
+KEY_TTL_MS = 600_000
 COUNT = f"""
 redis.call('PFADD', KEYS[1], unpack(ARGV))
-return redis.call('PEXPIRE', KEYS[1], {KEPT_MS})
+return redis.call('PEXPIRE', KEYS[1], {KEY_TTL_MS})
 """
 
 
@@ -50,12 +50,12 @@ async def main(process: Process) -> None:
 
     async def export(_request: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         exported.set()
-        tell(process, f"shard {number}", sketch)
+        trace_sketch(process, f"shard {number}", sketch)
         return OK, {"sketch": sketch.to_bytes()}
 
     async def trace_periodically() -> None:
         while add_to_redis is None and not exported.is_set():
-            tell(process, f"shard {number}", sketch)
+            trace_sketch(process, f"shard {number}", sketch)
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_periodically())
@@ -64,23 +64,24 @@ async def main(process: Process) -> None:
 
 
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
-    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
+    from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisPort(process.backends["redis"][0])
+    port = RedisClient(process.backends["redis"][0])
     await port.ping()
-    return lambda users: port.script(COUNT, (key_of(process, process.name),), *users)
+    return lambda users: port.script(COUNT, (redis_key(process, process.name),), *users)
 
 
-def key_of(process: Process, name: str) -> str:
+def redis_key(process: Process, name: str) -> str:
     """Return the Redis key of the named sketch."""
     return f"{process.key_prefix}users:{name}"
 
 
-def tell(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
+def trace_sketch(process: Process, row: str, sketch: HyperLogLog, used: int | None = None) -> None:
     """Trace a sketch as one heat map row. `used` is the number of registers that a merge read (default: all)."""
     ranks = sketch.registers
     levels = [
-        min(9, round(SHADES_PER_RANK * sum(ranks[at : at + STRETCH]) / STRETCH)) for at in range(0, len(ranks), STRETCH)
+        min(9, round(SHADES_PER_RANK * sum(ranks[at : at + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
+        for at in range(0, len(ranks), REGISTERS_PER_CELL)
     ]
-    cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // STRETCH}
+    cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // REGISTERS_PER_CELL}
     process.trace("hll.row", row=row, users=sketch.estimate, precision=sketch.precision, seed=sketch.seed, cells=cells)

@@ -39,7 +39,7 @@ async def main(process: Process) -> None:
     for number, (shard, users) in enumerate(batches):
         await asyncio.sleep(start_s + number * args["lasts_ms"] / 1_000 / len(batches) - clock())
         index = process.history.invoke("count", {"shard": shard, "users": users})
-        response = await callers[shard].call_until_answered("count", users=[name_of(user) for user in users])
+        response = await callers[shard].call_until_answered("count", users=[user_name(user) for user in users])
         process.history.ok(index, "count", {"shard": shard, **response.body})
     process.trace("users.done")
 
@@ -53,5 +53,5 @@ def _users_seen_by_shard(own: list[range], overlap: str) -> list[list[int]]:
     return seen
 
 
-def name_of(user: int) -> str:
+def user_name(user: int) -> str:
     return f"user-{user:05}"

@@ -63,7 +63,7 @@ class CentralCounter:
         return count <= self._limit.requests
 
 
-class CentralLog:
+class CentralSlidingLog:
     """A sliding-window limiter that stores the timestamps of admitted requests in a sorted set."""
 
     def __init__(self, counts: SharedCounts, limit: Limit) -> None:

@@ -15,11 +15,11 @@ Settings: `limiter`, `window`, `atomic_expire`, `fail_mode`.
 
 from __future__ import annotations
 
-from cluster.backends.redis.client import RedisPort
-from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralLog
-from scenarios.aggregation.rate_limit_bypass.leased import Leased
-from scenarios.aggregation.rate_limit_bypass.shared import Failing, SharedCounts
-from scenarios.aggregation.rate_limit_bypass.synced import Synced
+from cluster.backends.redis.client import RedisClient
+from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.leased import LeasedLimiter
+from scenarios.aggregation.rate_limit_bypass.shared import FailModeLimiter, SharedCounts
+from scenarios.aggregation.rate_limit_bypass.synced import SyncedLimiter
 from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter, SlidingWindows
 from scenarios.kit.process import Process
@@ -30,15 +30,15 @@ LIMIT = 1_000
 
 async def main(process: Process) -> None:
     args = process.args
-    port = RedisPort(process.backends["redis"][0])
+    port = RedisClient(process.backends["redis"][0])
     await port.ping()
     counts = SharedCounts(port, process.key_prefix, args["patience_ms"])
     limit = Limit(LIMIT, args["period_ms"])
-    synced = Synced(counts, limit)
+    synced = SyncedLimiter(counts, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
     def with_fail_mode(limiter: Limiter) -> Limiter:
-        return Failing(limiter, lambda: process.toggle("fail_mode") == "open")
+        return FailModeLimiter(limiter, lambda: process.toggle("fail_mode") == "open")
 
     def atomic() -> bool:
         return process.toggle("atomic_expire") == "lua"
@@ -51,8 +51,8 @@ async def main(process: Process) -> None:
         ("central", "fixed"): with_fail_mode(
             CentralCounter(counts, limit, atomic, lambda: process.failpoint("limit.after_incr"))
         ),
-        ("central", "sliding"): with_fail_mode(CentralLog(counts, limit)),
-        ("leased", "fixed"): with_fail_mode(Leased(counts, limit, int(args["lease"]))),
+        ("central", "sliding"): with_fail_mode(CentralSlidingLog(counts, limit)),
+        ("leased", "fixed"): with_fail_mode(LeasedLimiter(counts, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
     await gateway.run(process, lambda: limiters[process.toggle("limiter"), process.toggle("window")])

@@ -13,7 +13,7 @@ from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts
 from scenarios.kit.limiter import Limit
 
 # ARGV: batch size, limit, window in ms. Returns the number of requests granted and the window's remaining ms.
-BUY = """
+RESERVE = """
 local wanted, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
 local sold = redis.call('INCRBY', KEYS[1], wanted)
 if sold == wanted then redis.call('PEXPIRE', KEYS[1], ARGV[3]) end
@@ -31,7 +31,7 @@ class _Budget:
         self.exhausted = False
 
 
-class Leased:
+class LeasedLimiter:
     """A fixed-window limiter that admits requests from a locally reserved budget."""
 
     def __init__(self, counts: SharedCounts, limit: Limit, lease: int) -> None:
@@ -55,7 +55,7 @@ class Leased:
 
     async def _reserve(self, budget: _Budget, user: str, now_ms: float) -> None:
         budget.left, left_ms = await self._counts.script(
-            BUY, user, self._lease, self._limit.requests, round(self._limit.period_ms)
+            RESERVE, user, self._lease, self._limit.requests, round(self._limit.period_ms)
         )
         budget.until_ms = now_ms + left_ms
         budget.exhausted = budget.left < self._lease

@@ -17,9 +17,9 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, once_e
 
 LIMIT = 1_000
 GATEWAYS = 5
-NO_END = -1
+NO_TTL = -1
 # Check a slightly shorter window, because the delay between admission and arrival varies.
-EVEN = 0.9
+WINDOW_FRACTION = 0.9
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -46,7 +46,8 @@ def judge(records: Records, params: Params) -> Judgement:
         user: sum(line["value"]["refused"] for line in responses if line["value"]["user"] == user) for user in totals
     }
     busiest = {
-        user: _busiest_window([line for line in arrived if line["user"] == user], EVEN * period_ns) for user in totals
+        user: _busiest_window([line for line in arrived if line["user"] == user], WINDOW_FRACTION * period_ns)
+        for user in totals
     }
     violations = (*_beyond_limit(busiest), *_rejected_within_limit(responses, totals), *_keys_without_expiry(keys))
     fix_checks = {"mallory's excess requests were rejected": rejected["mallory"] > 0}
@@ -129,6 +130,6 @@ def _rejected_within_limit(responses: list[Line], totals: dict[str, int]) -> Ite
 
 def _keys_without_expiry(keys: list[Line]) -> Iterator[Evidence]:
     for line in keys:
-        if line["left_ms"] == NO_END:
+        if line["left_ms"] == NO_TTL:
             text = f"{line['key']} has the value {line['value']} and no TTL: the user's quota never resets"
             yield Evidence("count_without_end", (line.where,), text, subjects=())

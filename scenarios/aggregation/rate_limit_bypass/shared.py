@@ -13,19 +13,19 @@ from typing import Any
 
 from redis.exceptions import ConnectionError as Disconnected
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import FaultlineError
 from scenarios.kit.limiter import Limiter
 
 
-class Silent(FaultlineError):
+class CountersUnavailable(FaultlineError):
     """Redis did not respond, or the circuit breaker is open."""
 
 
 class SharedCounts:
     """A client for the shared counters. `patience_ms` is both the call timeout and the back-off after a failure."""
 
-    def __init__(self, port: RedisPort, prefix: str, patience_ms: float) -> None:
+    def __init__(self, port: RedisClient, prefix: str, patience_ms: float) -> None:
         self._port = port
         self._prefix = prefix
         self._timeout_s = patience_ms / 1_000
@@ -35,16 +35,16 @@ class SharedCounts:
         """Run a Lua script on the user's key. Raise `CountersUnavailable` if Redis cannot be reached."""
         clock = asyncio.get_running_loop().time
         if clock() < self._retry_at_s:
-            raise Silent("Redis call skipped: backing off after a recent failure")
+            raise CountersUnavailable("Redis call skipped: backing off after a recent failure")
         try:
             async with asyncio.timeout(self._timeout_s):
                 return await self._port.script(text, (f"{self._prefix}rl:{user}",), *values)
         except (Disconnected, OSError, TimeoutError) as error:
             self._retry_at_s = clock() + self._timeout_s
-            raise Silent(f"no response from Redis: {error}") from None
+            raise CountersUnavailable(f"no response from Redis: {error}") from None
 
 
-class Failing:
+class FailModeLimiter:
     """A wrapper that admits (fail open) or rejects (fail closed) requests when its limiter cannot reach Redis."""
 
     def __init__(self, limiter: Limiter, fails_open: Callable[[], bool]) -> None:
@@ -54,5 +54,5 @@ class Failing:
     async def admit(self, user: str, now_ms: float) -> bool:
         try:
             return await self._limiter.admit(user, now_ms)
-        except Silent:
+        except CountersUnavailable:
             return self._fails_open()

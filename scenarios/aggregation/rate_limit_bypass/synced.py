@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts, Silent
+from scenarios.aggregation.rate_limit_bypass.shared import CountersUnavailable, SharedCounts
 from scenarios.kit.limiter import Limit
 
 # ARGV: new local requests, window in ms. Returns the global count and the window's remaining ms.
@@ -30,7 +30,7 @@ class _Count(msgspec.Struct):
     unsynced: int = 0
 
 
-class Synced:
+class SyncedLimiter:
     """A fixed-window limiter that decides from the last synced count plus its own recent requests."""
 
     def __init__(self, counts: SharedCounts, limit: Limit) -> None:
@@ -62,5 +62,5 @@ class Synced:
             await asyncio.sleep(every_ms / 1_000)
             try:
                 await self.sync(now_ms())
-            except Silent:
+            except CountersUnavailable:
                 continue

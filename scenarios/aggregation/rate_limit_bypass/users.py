@@ -17,13 +17,13 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.kit.process import Process
-from scenarios.kit.traffic import Traffic, pipelines
+from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 PINNED_TO = "gw2"
 # 27 divides 999, so every pipeline is full, but no multiple of 5 * 27 equals the limit. A gateway that syncs only
 # between pipelines therefore admits too many requests, however often it syncs.
 PIPELINE = 27
-Dealt = dict[str, list[str]]  # gateway -> request IDs
+RequestsByGateway = dict[str, list[str]]  # gateway -> request IDs
 
 
 async def main(process: Process) -> None:
@@ -31,16 +31,16 @@ async def main(process: Process) -> None:
     users = Users(process, Traffic(process, [share["gateway"] for share in args["shares"]]))
     await process.go()
     async with asyncio.TaskGroup() as senders:
-        carol_requests = users.dealt("carol")
+        carol_requests = users.requests_by_gateway("carol")
         if args["carol"] == "pinned":
             carol_requests = _pin_to_one_gateway(carol_requests)
-        senders.create_task(users.steadily("carol", carol_requests))
-        send = users.around_the_edge if args["timing"] == "at_the_edge" and args["shares"] else users.steadily
-        senders.create_task(send("mallory", users.dealt("mallory")))
+        senders.create_task(users.send_steadily("carol", carol_requests))
+        send = users.send_across_boundary if args["timing"] == "at_the_edge" and args["shares"] else users.send_steadily
+        senders.create_task(send("mallory", users.requests_by_gateway("mallory")))
     process.trace("users.done")
 
 
-def _pin_to_one_gateway(by_gateway: Dealt) -> Dealt:
+def _pin_to_one_gateway(by_gateway: RequestsByGateway) -> RequestsByGateway:
     return {PINNED_TO: [request for requests in by_gateway.values() for request in requests]}
 
 
@@ -49,18 +49,18 @@ class Users:
         self._args = process.args
         self._traffic = traffic
 
-    def dealt(self, user: str) -> Dealt:
+    def requests_by_gateway(self, user: str) -> RequestsByGateway:
         shares = {share["gateway"]: round(share[user] * self._args["percent"] / 100) for share in self._args["shares"]}
         return {
             gateway: [f"{user}-{gateway}-{number:03}" for number in range(1, count + 1)]
             for gateway, count in shares.items()
         }
 
-    async def steadily(self, user: str, dealt: Dealt) -> None:
+    async def send_steadily(self, user: str, dealt: RequestsByGateway) -> None:
         """Send the requests at a constant rate over `lasts_ms`."""
         await self._send(user, dealt, self._args["lasts_ms"])
 
-    async def around_the_edge(self, user: str, dealt: Dealt) -> None:
+    async def send_across_boundary(self, user: str, dealt: RequestsByGateway) -> None:
         """Send half of the requests just before a window boundary and half just after it."""
         clock = asyncio.get_running_loop().time
         first_gateway = next(iter(dealt))
@@ -72,7 +72,9 @@ class Users:
         await asyncio.sleep(ended_s - clock())
         await self._send(user, {gateway: requests[len(requests) // 2 :] for gateway, requests in dealt.items()}, 0.0)
 
-    async def _send(self, user: str, by_gateway: Dealt, lasts_ms: float) -> None:
+    async def _send(self, user: str, by_gateway: RequestsByGateway, lasts_ms: float) -> None:
         async with asyncio.TaskGroup() as lanes:
             for gateway, requests in by_gateway.items():
-                lanes.create_task(self._traffic.send_steadily(gateway, user, pipelines(requests, PIPELINE), lasts_ms))
+                lanes.create_task(
+                    self._traffic.send_steadily(gateway, user, split_into_pipelines(requests, PIPELINE), lasts_ms)
+                )

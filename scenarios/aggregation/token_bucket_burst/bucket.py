@@ -16,7 +16,7 @@ import msgspec
 USERS_MAX = 10_000
 
 
-class Size(msgspec.Struct, frozen=True):
+class BucketConfig(msgspec.Struct, frozen=True):
     """Bucket parameters: one token is added every `token_ms`, up to `capacity`."""
 
     capacity: float
@@ -29,7 +29,7 @@ class Bucket(msgspec.Struct, frozen=True):
     tokens: float
     at_ms: float
 
-    def filled(self, size: Size, now_ms: float) -> Bucket:
+    def filled(self, size: BucketConfig, now_ms: float) -> Bucket:
         """Return the bucket refilled up to `now_ms`."""
         elapsed_ms = max(0.0, now_ms - self.at_ms)
         return Bucket(min(size.capacity, self.tokens + elapsed_ms / size.token_ms), max(now_ms, self.at_ms))
@@ -38,7 +38,7 @@ class Bucket(msgspec.Struct, frozen=True):
 class TokenBuckets:
     """One token bucket per user. `size` is called on every request, because the setting can change during a run."""
 
-    def __init__(self, size: Callable[[], Size]) -> None:
+    def __init__(self, size: Callable[[], BucketConfig]) -> None:
         self._size = size
         self._buckets: dict[str, Bucket] = {}
 

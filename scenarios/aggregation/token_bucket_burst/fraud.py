@@ -25,13 +25,13 @@ async def main(process: Process) -> None:
     args = process.args
     ledger = Ledger.open(process.ledger_path, process.tasks)
     clock = asyncio.get_running_loop().time
-    checks = Checks(int(args["queue"]), args["check_ms"] / 1_000, clock())
+    checks = CheckQueue(int(args["queue"]), args["check_ms"] / 1_000, clock())
 
     async def check(call: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         now_s = clock()
         user = call["user"]
         gateway = call["gateway"]
-        kinds = ["queued" if checks.take(request, now_s) else "dropped" for request in call["requests"]]
+        kinds = ["queued" if checks.enqueue(request, now_s) else "dropped" for request in call["requests"]]
         lines = zip(kinds, call["requests"], strict=True)
         await asyncio.gather(
             *(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in lines)
@@ -48,7 +48,7 @@ async def main(process: Process) -> None:
     await process.for_ever()
 
 
-class Checks:
+class CheckQueue:
     """A bounded queue that completes one check every `check_s`. All times are seconds on the same clock."""
 
     def __init__(self, room: int, check_s: float, now_s: float) -> None:
@@ -57,7 +57,7 @@ class Checks:
         self._queue: deque[str] = deque()
         self._done_s = now_s  # when the current or most recent check completes
 
-    def take(self, request: str, now_s: float) -> bool:
+    def enqueue(self, request: str, now_s: float) -> bool:
         """Enqueue a request. Return False if the queue is full."""
         if self.waiting(now_s) >= self._capacity:
             return False

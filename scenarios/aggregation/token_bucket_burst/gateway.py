@@ -17,7 +17,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from scenarios.aggregation.token_bucket_burst.bucket import Size, TokenBuckets
+from scenarios.aggregation.token_bucket_burst.bucket import BucketConfig, TokenBuckets
 from scenarios.aggregation.token_bucket_burst.redis_bucket import RedisBuckets
 from scenarios.kit import gateway
 from scenarios.kit.process import Process
@@ -26,8 +26,8 @@ from scenarios.kit.process import Process
 async def main(process: Process) -> None:
     args = process.args
 
-    def size() -> Size:
-        return Size(float(process.toggle("capacity")), args["second_ms"] / float(args["rate"]))
+    def size() -> BucketConfig:
+        return BucketConfig(float(process.toggle("capacity")), args["second_ms"] / float(args["rate"]))
 
     buckets = await _open_buckets(process, size)
 
@@ -45,11 +45,11 @@ async def main(process: Process) -> None:
     await gateway.run(process, lambda: buckets, clock)
 
 
-async def _open_buckets(process: Process, size: Callable[[], Size]) -> TokenBuckets | RedisBuckets:
+async def _open_buckets(process: Process, size: Callable[[], BucketConfig]) -> TokenBuckets | RedisBuckets:
     if process.toggle("store") == "local":
         return TokenBuckets(size)
-    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
+    from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisPort(process.backends["redis"][0])
+    port = RedisClient(process.backends["redis"][0])
     await port.ping()
     return RedisBuckets(port, process.key_prefix, size, lambda: process.toggle("clock_source") == "redis")

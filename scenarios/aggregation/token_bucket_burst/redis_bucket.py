@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from scenarios.aggregation.token_bucket_burst.bucket import Size
+from scenarios.aggregation.token_bucket_burst.bucket import BucketConfig
 
 if TYPE_CHECKING:
-    from cluster.backends.redis.client import RedisPort  # imported lazily: it takes about 250 ms to load
+    from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
 # ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the level before taking, as a
 # string because Redis truncates Lua numbers to integers.
@@ -36,7 +36,7 @@ class RedisBuckets:
     """One token bucket per user in Redis. `server_clock` returns whether to refill by the Redis clock."""
 
     def __init__(
-        self, port: RedisPort, prefix: str, size: Callable[[], Size], server_clock: Callable[[], bool]
+        self, port: RedisClient, prefix: str, size: Callable[[], BucketConfig], server_clock: Callable[[], bool]
     ) -> None:
         self._port = port
         self._prefix = prefix

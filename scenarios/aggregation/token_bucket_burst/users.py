@@ -13,7 +13,7 @@ from __future__ import annotations
 import asyncio
 
 from scenarios.kit.process import Process
-from scenarios.kit.traffic import Traffic, pipelines
+from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 GATEWAY = "gateway"
 STEADY_PIPELINE = 5
@@ -32,14 +32,14 @@ async def main(process: Process) -> None:
                     )
                 )
             else:
-                steady = pipelines(requests, STEADY_PIPELINE)
+                steady = split_into_pipelines(requests, STEADY_PIPELINE)
                 senders.create_task(traffic.send_steadily(GATEWAY, user["user"], steady, process.args["steady_ms"]))
 
 
 async def _send_with_burst(process: Process, traffic: Traffic, user: str, warmup: list[str], burst: list[str]) -> None:
-    await traffic.send_steadily(GATEWAY, user, pipelines(warmup, STEADY_PIPELINE), process.args["warm_ms"])
+    await traffic.send_steadily(GATEWAY, user, split_into_pipelines(warmup, STEADY_PIPELINE), process.args["warm_ms"])
     await asyncio.sleep(process.args["idle_ms"] / 1_000)
     process.trace("users.burst", user=user)
     async with asyncio.TaskGroup() as sending:
-        for part in pipelines(burst):
+        for part in split_into_pipelines(burst):
             sending.create_task(traffic.send(GATEWAY, user, part))

@@ -21,7 +21,7 @@ from itertools import cycle
 from cluster.core.types import NodeId
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import SlotCache
-from scenarios.kit.calls import OK, Answer, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
 HOPS_MAX = 5
@@ -33,8 +33,8 @@ async def main(process: Process) -> None:
     client = Client(process)
     await process.go()
     if process.args["requests"]:
-        process.tasks.create_task(client.tell())
-        await client.work()
+        process.tasks.create_task(client.trace_redirect_rate())
+        await client.run()
 
 
 class Client:
@@ -45,7 +45,7 @@ class Client:
         self._callers = {node: Caller(process.socket_of(node)) for node in self._nodes}
         self._requests = self._redirected = 0
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         """Send requests until the run ends."""
         requests = self._process.args["requests"]
         first = self._process.rng.randrange(len(requests))
@@ -53,7 +53,7 @@ class Client:
             self._process.tasks.create_task(self._get(request["slot"]))
             await asyncio.sleep(self._process.args["every_ms"] / 1_000)
 
-    async def tell(self) -> None:
+    async def trace_redirect_rate(self) -> None:
         while True:
             await asyncio.sleep(self._process.args["tell_ms"] / 1_000)
             percent = 100 * self._redirected / self._requests if self._requests else 0.0
@@ -90,5 +90,5 @@ class Client:
         """Call a node. Return None if it is unreachable or times out."""
         try:
             return await self._callers[node].call(method, _TIMEOUT_MS, **args)
-        except (Unreached, Undecided):
+        except (Unreached, OutcomeUnknown):
             return None

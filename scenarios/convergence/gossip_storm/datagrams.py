@@ -18,7 +18,7 @@ from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
 from cluster.runtime.platform import allow_datagram_size
 
 # Datagrams read per event loop iteration, so that client requests are not starved.
-AT_ONCE_MAX = 64
+READ_BATCH_MAX = 64
 
 
 class _Datagram(msgspec.Struct, frozen=True, array_like=True):
@@ -30,7 +30,7 @@ _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder(_Datagram)
 
 
-class Datagrams:
+class GossipSocket:
     """One node's gossip socket.
 
     `hear(sender, message)` is called for each incoming message. `lost` counts the datagrams that could not be sent or
@@ -74,7 +74,7 @@ class Datagrams:
         return self._folder / f"{node}.gossip"
 
     def _read(self) -> None:
-        for _ in range(AT_ONCE_MAX):
+        for _ in range(READ_BATCH_MAX):
             try:
                 data = self._socket.recv(DATAGRAM_BYTES_MAX)
             except BlockingIOError:

@@ -16,9 +16,9 @@ import msgspec
 
 from cluster.core.gossip.machine import RUMOUR, Gossip
 from cluster.core.gossip.messages import Ack2, Delta, GossipMessage
-from cluster.core.gossip.ready import GossipInput, GossipReady, Heard, SetKey, Tick
+from cluster.core.gossip.ready import GossipInput, GossipReady, GossipReceived, SetKey, Tick
 from cluster.core.policy import GossipPolicy
-from cluster.core.types import MS, Dice, Micros, NodeId
+from cluster.core.types import MS, Micros, NodeId, Rng
 from scenarios.convergence.gossip_storm.slotmap import Claim, SlotMap
 
 BOOSTED_FANOUT = 6
@@ -28,22 +28,22 @@ DELTA = "delta"
 Sends = list[tuple[NodeId, GossipMessage]]
 
 
-class Spread(msgspec.Struct, frozen=True):
+class GossipConfig(msgspec.Struct, frozen=True):
     """Gossip settings. `boost_us` is how long the fanout stays raised after a map change; 0 disables the boost."""
 
     policy: GossipPolicy
     boost_us: Micros = 0
 
 
-class Saved(msgspec.Struct, frozen=True, array_like=True):
-    """A node's persistent state. `life` is its generation number, and `heard` its gossip state about other nodes."""
+class SavedState(msgspec.Struct, frozen=True, array_like=True):
+    """A node's persistent state. `life` is its generation number, and `receive` its gossip state about other nodes."""
 
     life: int
     claims: tuple[Claim, ...]
     heard: tuple[Delta, ...] = ()
 
 
-def spread_of(toggles: Mapping[str, str], scale: float) -> Spread:
+def build_gossip_config(toggles: Mapping[str, str], scale: float) -> GossipConfig:
     """Build the gossip settings from the incident's settings, scaling durations by `scale`."""
     payload = toggles["payload"]
     policy = GossipPolicy(
@@ -53,31 +53,33 @@ def spread_of(toggles: Mapping[str, str], scale: float) -> Spread:
         pull=toggles["pull"] == "on",
         random_entries=0 if payload == DELTA else int(payload),
     )
-    return Spread(policy, round(BOOST_MS * MS * scale) if toggles["boost"] == "on" else 0)
+    return GossipConfig(policy, round(BOOST_MS * MS * scale) if toggles["boost"] == "on" else 0)
 
 
 class Member:
     """A node's slot map and gossip state. It starts in generation `saved.life + 1`."""
 
-    def __init__(self, node: NodeId, nodes: tuple[NodeId, ...], saved: Saved, spread: Spread, dice: Dice) -> None:
+    def __init__(
+        self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, spread: GossipConfig, dice: Rng
+    ) -> None:
         self.slots = SlotMap(saved.claims)
         self._node = node
         self._generation = saved.life + 1
         self._config = spread
         self._gossip = Gossip(node, nodes, self._generation, spread.policy, dice)
         self._boosted_until: Micros = 0
-        self._gossip.step(Heard(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
+        self._gossip.step(GossipReceived(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
         for range_, claim in enumerate(saved.claims):
             if claim.owner == node and claim.epoch:
                 self._gossip.step(SetKey(_range_key(range_), str(claim.epoch)), 0)
 
-    def saved(self) -> Saved:
-        return Saved(self._generation, self.slots.claims, self._gossip.others())
+    def saved(self) -> SavedState:
+        return SavedState(self._generation, self.slots.claims, self._gossip.peer_states())
 
     def deadline(self) -> Micros:
         return self._gossip.deadline()
 
-    def retune(self, spread: Spread) -> None:
+    def retune(self, spread: GossipConfig) -> None:
         self._config = spread
         self._boosted_until = 0
         self._gossip.retune(spread.policy)
@@ -88,13 +90,13 @@ class Member:
             self._gossip.retune(self._config.policy)
         return self._step(Tick(), now)[0]
 
-    def heard(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[Sends, bool]:
+    def receive(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[Sends, bool]:
         """Handle a gossip message. Return the messages to send and whether the slot map changed."""
-        return self._step(Heard(sender, message), now)
+        return self._step(GossipReceived(sender, message), now)
 
     def assign(self, range_: int, claim: Claim, now: Micros) -> bool:
         """Apply a slot move from the rollout. Return whether the slot map changed."""
-        changed = self.slots.take(range_, claim)
+        changed = self.slots.apply_claim(range_, claim)
         if changed:
             self._boost(now)
             if claim.owner == self._node:
@@ -103,7 +105,7 @@ class Member:
 
     def _step(self, input: GossipInput, now: Micros) -> tuple[Sends, bool]:
         ready: GossipReady = self._gossip.step(input, now)
-        changed = [self.slots.take(*_parse_claim(one.key, one.text, one.origin)) for one in ready.learned]
+        changed = [self.slots.apply_claim(*_parse_claim(one.key, one.text, one.origin)) for one in ready.learned]
         if any(changed):
             self._boost(now)
         return ready.sends, any(changed)

@@ -21,25 +21,25 @@ import msgspec
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import NodeId
 from cluster.workload.run_clock import now_us
-from scenarios.convergence.gossip_storm.datagrams import Datagrams
-from scenarios.convergence.gossip_storm.member import Member, Saved, Spread, spread_of
+from scenarios.convergence.gossip_storm.datagrams import GossipSocket
+from scenarios.convergence.gossip_storm.member import GossipConfig, Member, SavedState, build_gossip_config
 from scenarios.convergence.gossip_storm.slotmap import Claim
 from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
-from scenarios.lines import write_whole
+from scenarios.lines import write_atomically
 
 MOVED = 301
 TOGGLES = ("fanout", "boost", "payload", "interval_ms", "pull")
 
 
-def file_of(work: Path, node: NodeId) -> Path:
+def state_path(work: Path, node: NodeId) -> Path:
     """Return the path of a node's state file, which holds a `SavedState` as MessagePack."""
     return work / f"{node}.conf"
 
 
-def read_saved(work: Path, node: NodeId) -> Saved | None:
+def read_saved(work: Path, node: NodeId) -> SavedState | None:
     try:
-        return msgspec.msgpack.decode(file_of(work, node).read_bytes(), type=Saved)
+        return msgspec.msgpack.decode(state_path(work, node).read_bytes(), type=SavedState)
     except FileNotFoundError:
         return None
 
@@ -63,11 +63,11 @@ class Node:
         self._process = process
         nodes = node_names(process.args["nodes"])
         # The first start models a long-running cluster: every node owns one range, and all maps agree.
-        saved = read_saved(process.work, process.name) or Saved(0, tuple(Claim(0, node) for node in nodes))
+        saved = read_saved(process.work, process.name) or SavedState(0, tuple(Claim(0, node) for node in nodes))
         self._config = self._current_config()
         self._member = Member(process.name, nodes, saved, self._config, process.rng)
         self._save()
-        self.datagrams = Datagrams(process.work, process.name, self._on_gossip)
+        self.datagrams = GossipSocket(process.work, process.name, self._on_gossip)
 
     async def gossip(self) -> None:
         """Run gossip rounds forever, applying setting changes between rounds."""
@@ -91,16 +91,18 @@ class Node:
         return OK, {}
 
     def _on_gossip(self, sender: NodeId, message: GossipMessage) -> None:
-        sends, changed = self._member.heard(sender, message, now_us())
+        sends, changed = self._member.receive(sender, message, now_us())
         if changed:
             self._save()
         self.datagrams.send(sends)
 
     def _save(self) -> None:
         """Write the node's state to disk atomically."""
-        write_whole(file_of(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.saved()))
+        write_atomically(
+            state_path(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.saved())
+        )
 
-    def _current_config(self) -> Spread:
-        return spread_of(
+    def _current_config(self) -> GossipConfig:
+        return build_gossip_config(
             {name: self._process.toggle(name) for name in TOGGLES}, self._process.args["second_ms"] / 1_000
         )

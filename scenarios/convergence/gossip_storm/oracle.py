@@ -20,16 +20,16 @@ NODES = tuple(f"n{number}" for number in range(1, 51))
 CLIENTS = ("c1", "c2", "c3", "c4")
 ALLOWED_MS = 2_000
 REQUESTS_MIN = 100  # successful responses per client
-SENT_ON_MAX = 0.01  # share of one second's requests; clients notice a higher redirect rate
+REDIRECTED_MAX = 0.01  # share of one second's requests; clients notice a higher redirect rate
 
 
-class Look(msgspec.Struct):
+class MapSample(msgspec.Struct):
     """The slot maps of all nodes at one point in time."""
 
     at_ns: int
     maps: dict[str, Line]
 
-    def old(self, true: list[str]) -> list[Line]:
+    def stale_maps(self, true: list[str]) -> list[Line]:
         """Return the maps that differ from the actual owners."""
         return [line for line in self.maps.values() if line["owners"].split() != true]
 
@@ -44,7 +44,9 @@ def judge(records: Records, params: Params) -> Judgement:
     second_ns = 1e9 * params.scale
     last_ns = max((line["mono_ns"] for line in moves), default=0)
     after = [sample for sample in _group_samples(maps) if sample.at_ns > last_ns > 0]
-    converged = next((sample for sample in after if len(sample.maps) == len(NODES) and not sample.old(owners)), None)
+    converged = next(
+        (sample for sample in after if len(sample.maps) == len(NODES) and not sample.stale_maps(owners)), None
+    )
     until_ns = converged.at_ns if converged is not None else max((sample.at_ns for sample in after), default=last_ns)
     late = [
         _stale_map_evidence(sample, owners, second)
@@ -69,15 +71,17 @@ def judge(records: Records, params: Params) -> Judgement:
     )
 
 
-def _group_samples(maps: Iterable[Line]) -> list[Look]:
+def _group_samples(maps: Iterable[Line]) -> list[MapSample]:
     """Group map records into samples, in chronological order."""
-    samples: dict[int, Look] = {}
+    samples: dict[int, MapSample] = {}
     for line in maps:
-        samples.setdefault(line["look"], Look(line["mono_ns"], {})).maps[line["node"]] = line
+        samples.setdefault(line["look"], MapSample(line["mono_ns"], {})).maps[line["node"]] = line
     return [samples[number] for number in sorted(samples)]
 
 
-def _overdue_seconds(after: list[Look], last_ns: int, until_ns: int, second_ns: float) -> Iterator[tuple[int, Look]]:
+def _overdue_seconds(
+    after: list[MapSample], last_ns: int, until_ns: int, second_ns: float
+) -> Iterator[tuple[int, MapSample]]:
     """Yield the number of each second started after the deadline, with the last sample taken before it."""
     allowed_ns = ALLOWED_MS * second_ns / 1_000
     second = 0
@@ -87,8 +91,8 @@ def _overdue_seconds(after: list[Look], last_ns: int, until_ns: int, second_ns: 
         yield second, [sample for sample in after if sample.at_ns <= due_ns or sample is after[0]][-1]
 
 
-def _stale_map_evidence(sample: Look, owners: list[str], second: int) -> Evidence:
-    stale = sample.old(owners)
+def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Evidence:
+    stale = sample.stale_maps(owners)
     count = len(stale) + len(NODES) - len(sample.maps)
     summary = f"{count} of {len(NODES)} maps {'is' if count == 1 else 'are'} stale or missing"
     return Evidence(
@@ -119,7 +123,7 @@ def _redirected_s(history: Iterable[Line], last_ns: int, second_ns: float) -> in
     for line in history:
         if line["type"] == "ok" and line["time"] > last_ns > 0:
             by_second.setdefault(int((line["time"] - last_ns) / second_ns), []).append(line["value"]["hops"] > 0)
-    return sum(sum(redirected) > SENT_ON_MAX * len(redirected) for redirected in by_second.values())
+    return sum(sum(redirected) > REDIRECTED_MAX * len(redirected) for redirected in by_second.values())
 
 
 def _coverage(records: Records, moves: list[Line], last_ns: int, until_ns: int) -> dict[str, bool]:

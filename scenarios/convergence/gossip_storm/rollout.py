@@ -35,8 +35,8 @@ async def main(process: Process) -> None:
     rollout = Rollout(process, Ledger.open(process.ledger_path, process.tasks))
     await process.go()
     async with asyncio.TaskGroup() as tasks:
-        tasks.create_task(rollout.roll())
-        tasks.create_task(rollout.look())
+        tasks.create_task(rollout.restart_nodes())
+        tasks.create_task(rollout.sample_maps())
 
 
 class Rollout:
@@ -48,7 +48,7 @@ class Rollout:
         self._moved_ns = [0] * len(self._nodes)  # time of each range's last move
         self._rolling = True
 
-    async def roll(self) -> None:
+    async def restart_nodes(self) -> None:
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
@@ -71,11 +71,11 @@ class Rollout:
             caller = Caller(self._process.socket_of(node))
             await caller.call_until_answered("assign", range=range_, epoch=claim.epoch, owner=claim.owner)
             caller.close()
-        self._actual.take(range_, claim)
+        self._actual.apply_claim(range_, claim)
         self._moved_ns[range_] = now_ns()
         await self._ledger.append("moved", range=range_, epoch=claim.epoch, owner=claim.owner, before=before)
 
-    async def look(self) -> None:
+    async def sample_maps(self) -> None:
         """Sample the maps until all are correct after the rollout, or `at_most_ms` has passed."""
         args = self._process.args
         for sample in count():

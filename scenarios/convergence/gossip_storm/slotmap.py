@@ -13,7 +13,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-SLOTS_EACH = 20  # slots per range; a range always moves as a whole
+SLOTS_PER_RANGE = 20  # slots per range; a range always moves as a whole
 
 
 class Claim(msgspec.Struct, frozen=True, array_like=True, order=True):
@@ -37,7 +37,7 @@ class SlotMap:
     def owners(self) -> tuple[str, ...]:
         return tuple(claim.owner for claim in self._claims)
 
-    def take(self, range_: int, claim: Claim) -> bool:
+    def apply_claim(self, range_: int, claim: Claim) -> bool:
         """Apply a claim and return whether it changed the map. Older claims and unknown ranges are ignored."""
         if not 0 <= range_ < len(self._claims) or claim <= self._claims[range_]:
             return False
@@ -45,7 +45,7 @@ class SlotMap:
         return True
 
     def owner_of(self, slot: int) -> str:
-        return self._claims[slot // SLOTS_EACH].owner
+        return self._claims[slot // SLOTS_PER_RANGE].owner
 
 
 class SlotCache:
@@ -63,4 +63,4 @@ class SlotCache:
 
     def replace(self, owners: Iterable[str]) -> None:
         """Replace the cache with a node's map, even if that map is older."""
-        self._nodes = [owner for owner in owners for _ in range(SLOTS_EACH)]
+        self._nodes = [owner for owner in owners for _ in range(SLOTS_PER_RANGE)]

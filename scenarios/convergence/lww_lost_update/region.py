@@ -24,7 +24,7 @@ from functools import partial
 from cluster.core.ringstore.stamps import NTP
 from cluster.workload.run_clock import wall_us
 from scenarios.convergence.lww_lost_update.profiles import Profiles
-from scenarios.convergence.lww_lost_update.timeserver import keep_time
+from scenarios.convergence.lww_lost_update.timeserver import sync_clock
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
@@ -44,8 +44,8 @@ async def main(process: Process) -> None:
     clock_sync = None
     if clock == NTP:
         set_offset = partial(setattr, store.stamps, "offset_us")
-        clock_sync = process.tasks.create_task(keep_time(process, "timed", set_offset))
-    await region.work()
+        clock_sync = process.tasks.create_task(sync_clock(process, "timed", set_offset))
+    await region.run()
     if clock_sync is not None:
         clock_sync.cancel()
 
@@ -56,7 +56,7 @@ class Region:
         self._profiles = profiles
         self._region: str = process.args["region"]
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         args = self._process.args
         start_s = asyncio.get_running_loop().time()
         async with asyncio.TaskGroup() as updates:

@@ -11,7 +11,7 @@ from typing import Any
 from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.process import Process
 
-ASK_EVERY_S = 0.25
+POLL_INTERVAL_S = 0.25
 
 
 async def main(process: Process) -> None:
@@ -22,16 +22,16 @@ async def main(process: Process) -> None:
     await process.for_ever()
 
 
-async def offset_us(process: Process, server: Caller) -> int:
+async def measure_offset_us(process: Process, server: Caller) -> int:
     """Estimate how far the process's clock is ahead of the server's, in microseconds."""
     sent_us = process.wall_us()
     response = await server.call_until_answered("now")
     return (sent_us + process.wall_us()) // 2 - int(response.body["wall_us"])
 
 
-async def keep_time(process: Process, server: str, tell: Any) -> None:
+async def sync_clock(process: Process, server: str, tell: Any) -> None:
     """Poll the server forever and pass each measured offset to the `tell` callback."""
     caller = Caller(process.socket_of(server))
     while True:
-        tell(await offset_us(process, caller))
-        await asyncio.sleep(ASK_EVERY_S)
+        tell(await measure_offset_us(process, caller))
+        await asyncio.sleep(POLL_INTERVAL_S)

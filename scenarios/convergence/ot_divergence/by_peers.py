@@ -87,7 +87,7 @@ class PeerSession:
             requests = msgspec.convert(response.body["requests"], list[Request])
             received += len(requests)
             for request in requests:
-                for applied, operation in self._peer.hear(request):
+                for applied, operation in self._peer.receive(request):
                     self._record_received_request(applied)
                     self.changed(operation)
             self._check_settled()

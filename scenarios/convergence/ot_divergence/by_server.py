@@ -116,7 +116,7 @@ class ServerSession:
         if entry.by != self._process.name:
             self._has_diverged |= self._client.pending > 0 and self._policy.echoes and not self._policy.transforms
             self._process.trace("text.heard", by=entry.by, keys=entry.keys, pending=self._client.pending)
-        operation = self._client.hear(entry, self._policy)
+        operation = self._client.receive(entry, self._policy)
         if entry.last:
             self._left.add(entry.by)
         self.changed(operation)

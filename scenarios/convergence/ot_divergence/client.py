@@ -95,7 +95,7 @@ class Client:
         self._leaves = False
         return self._in_flight
 
-    def hear(self, entry: Entry, policy: Policy) -> Operation:
+    def receive(self, entry: Entry, policy: Policy) -> Operation:
         """Apply the next entry of the server's log and return the operation that was applied to the text."""
         self.revision += 1
         if self._in_flight is not None and (entry.by, entry.number) == (self.name, self._in_flight.number):

@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from scenarios.convergence.ot_divergence.keystrokes import draft, editors
-from scenarios.convergence.ot_divergence.order import Order, Submission
+from scenarios.convergence.ot_divergence.order import OperationLog, Submission
 from scenarios.kit.calls import CONFLICT, OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
@@ -35,7 +35,7 @@ class DocServer:
     def __init__(self, process: Process, ledger: Ledger) -> None:
         self._process = process
         self._ledger = ledger
-        self._order = Order(draft(process.args["workload"]))
+        self._order = OperationLog(draft(process.args["workload"]))
         self._published = 0  # entries that are in the ledger and may be sent to followers
         self._left: set[str] = set()
         self._saved: set[str] = set()
@@ -54,7 +54,7 @@ class DocServer:
 
     async def submit(self, args: dict[str, Any]) -> Reply:
         submission = msgspec.convert(args["submission"], Submission)
-        entry = self._order.take(submission)
+        entry = self._order.append(submission)
         if entry is None:
             return OK, {}
         revision = self._order.revision

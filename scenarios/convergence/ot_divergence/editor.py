@@ -21,8 +21,8 @@ from typing import Any
 
 from scenarios.convergence.ot_divergence.by_peers import PeerSession
 from scenarios.convergence.ot_divergence.by_server import ServerSession
-from scenarios.convergence.ot_divergence.keystrokes import Keystroke, caret_in, is_done, operation_of, plan
-from scenarios.convergence.ot_divergence.operation import NOTHING, Operation, apply, compose, moved
+from scenarios.convergence.ot_divergence.keystrokes import Keystroke, build_plan, find_caret, is_applied, operation_of
+from scenarios.convergence.ot_divergence.operation import NOTHING, Operation, apply, compose, map_position
 from scenarios.convergence.ot_divergence.session import Session
 from scenarios.kit.calls import OK, Caller
 from scenarios.kit.process import Process
@@ -35,8 +35,8 @@ async def main(process: Process) -> None:
     session: Session = ServerSession(process, docs) if process.toggle("topology") == "server" else PeerSession(process)
     await session.open()
     typist = Typist(process, session)
-    session.changed = typist.follow
-    session.dropped = typist.take_back
+    session.changed = typist.on_remote_change
+    session.dropped = typist.requeue_unacked
     process.obey_keyboard = typist.type_text
     await process.go()
     await typist.type_all()
@@ -74,7 +74,7 @@ class Typist:
     def __init__(self, process: Process, session: Session) -> None:
         self._process = process
         self._session = session
-        self._plan = plan(process.args["workload"], process.name, process.toggle("edits"))
+        self._plan = build_plan(process.args["workload"], process.name, process.toggle("edits"))
         self._queued: deque[_Word] = deque()
         self._unacked: deque[_Word] = deque()
         self._inserted: list[str] = []
@@ -88,7 +88,7 @@ class Typist:
         before = self._session.text
         due_s = self._clock() + args["begins_ms"] / 1_000
         for keystroke in self._plan.keystrokes:
-            if is_done(keystroke, before):  # typed before a restart
+            if is_applied(keystroke, before):  # typed before a restart
                 self._inserted.append(keystroke.word)
                 continue
             await asyncio.sleep(due_s - self._clock())
@@ -107,16 +107,16 @@ class Typist:
         self._all_written.clear()
         self._advance()
 
-    def take_back(self) -> None:
+    def requeue_unacked(self) -> None:
         """Requeue unacknowledged keystrokes, to be typed again after the document is reloaded."""
         self._queued.extendleft(reversed(self._unacked))
         self._unacked.clear()
         self._all_written.clear()
         self._caret = None
 
-    def follow(self, operation: Operation) -> None:
+    def on_remote_change(self, operation: Operation) -> None:
         """Adjust the caret for an operation that the session applied to the text, and continue typing."""
-        self._caret = None if self._caret is None else moved(self._caret, operation)
+        self._caret = None if self._caret is None else map_position(self._caret, operation)
         self._advance()
 
     def _advance(self) -> None:
@@ -141,14 +141,14 @@ class Typist:
         text = before
         caret = self._caret
         for word in self._queued:
-            caret = caret_in(text, self._plan, self._inserted) if caret is None else caret
+            caret = find_caret(text, self._plan, self._inserted) if caret is None else caret
             operation = operation_of(word.keystroke, text, caret)
             if operation is None:
                 self._process.history.fail(word.index, "type", word.value)
                 continue
             text = apply(text, operation)
             combined = compose(combined, operation)
-            caret = moved(caret, operation)
+            caret = map_position(caret, operation)
             if word.keystroke.do == "insert":
                 caret += len(word.keystroke.word) + 1
                 self._inserted.append(word.keystroke.word)

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
-from scenarios.convergence.ot_divergence.operation import Operation, normal
+from scenarios.convergence.ot_divergence.operation import Operation, normalize
 
 Workload = Iterable[Mapping[str, str]]
 
@@ -41,7 +41,7 @@ def draft(workload: Workload) -> str:
     return "".join(f"{item['word']} " for item in workload if item["by"] == "draft")
 
 
-def plan(workload: Workload, author: str, edits: str) -> Plan:
+def build_plan(workload: Workload, author: str, edits: str) -> Plan:
     """Return an author's plan for a value of the `edits` setting.
 
     With "one_word", alice inserts after the draft's first word, bob deletes that word, and carol inserts before it.
@@ -58,7 +58,7 @@ def plan(workload: Workload, author: str, edits: str) -> Plan:
     return Plan(written[:1], behind=first if author == "alice" else "")
 
 
-def caret_in(text: str, plan: Plan, written: Sequence[str]) -> int:
+def find_caret(text: str, plan: Plan, written: Sequence[str]) -> int:
     """Return the position after the last written word that is still in the text, or else the starting position."""
     for word in (*reversed(written), plan.behind):
         at = _find(text, word) if word else None
@@ -70,12 +70,12 @@ def caret_in(text: str, plan: Plan, written: Sequence[str]) -> int:
 def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | None:
     """Convert a keystroke into an operation. Return None if the word to delete is not in the text."""
     if keystroke.do == "insert":
-        return normal((caret, f"{keystroke.word} "))
+        return normalize((caret, f"{keystroke.word} "))
     at = _find(text, keystroke.word)
-    return None if at is None else normal((at, -len(keystroke.word) - 1))
+    return None if at is None else normalize((at, -len(keystroke.word) - 1))
 
 
-def is_done(keystroke: Keystroke, text: str) -> bool:
+def is_applied(keystroke: Keystroke, text: str) -> bool:
     """Return whether the text already reflects the keystroke."""
     return (_find(text, keystroke.word) is None) == (keystroke.do == "delete")
 

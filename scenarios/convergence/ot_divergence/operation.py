@@ -22,7 +22,7 @@ Operation = tuple[Part, ...]
 NOTHING: Operation = ()
 
 
-def normal(parts: Iterable[Part]) -> Operation:
+def normalize(parts: Iterable[Part]) -> Operation:
     """Return the normalized operation for a sequence of parts."""
     result: list[Part] = []
     for part in parts:
@@ -63,7 +63,7 @@ def apply(text: str, operation: Operation) -> str:
     return "".join(result) + text[at:]
 
 
-def moved(place: int, operation: Operation) -> int:
+def map_position(place: int, operation: Operation) -> int:
     """Map a position through an operation. Text inserted exactly at the position ends up after it."""
     at = 0  # position in the resulting text
     left = place
@@ -100,7 +100,7 @@ def transform(operation: Operation, over: Operation, *, first: bool) -> Operatio
             their_part = theirs.take(length)
             if isinstance(their_part, int) and their_part > 0:  # otherwise `over` already deleted these characters
                 result.append(part)
-    return normal(result)
+    return normalize(result)
 
 
 def compose(operation: Operation, then: Operation) -> Operation:
@@ -121,7 +121,7 @@ def compose(operation: Operation, then: Operation) -> Operation:
                 result.append(second_part)
             elif isinstance(second_part, int) and second_part > 0:  # otherwise the insert and the delete cancel out
                 result.append(first_part)
-    return normal(result)
+    return normalize(result)
 
 
 class _PartCursor:

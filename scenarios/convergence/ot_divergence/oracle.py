@@ -14,9 +14,9 @@ from collections.abc import Iterator, Mapping
 
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-AT_ONCE = 20  # minimum number of remote words that must arrive while local edits are pending
+CONCURRENT_WORDS_MIN = 20  # minimum number of remote words that must arrive while local edits are pending
 SERVER = "the server"
-AROUND = 12  # characters of context on each side of the first difference
+CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -44,7 +44,9 @@ def judge(records: Records, params: Params) -> Judgement:
             authors = [line["by"] for line in received["alice"] if line["keys"]]
             coverage["alice received bob's edit before carol's"] = authors == ["bob", "carol"]
     else:
-        coverage[f"at least {AT_ONCE} remote words arrived while local edits were pending"] = concurrent >= AT_ONCE
+        coverage[f"at least {CONCURRENT_WORDS_MIN} remote words arrived while local edits were pending"] = (
+            concurrent >= CONCURRENT_WORDS_MIN
+        )
     final = {
         name: line
         for name, lines in histories.items()
@@ -129,7 +131,7 @@ def _diverged_texts(final: Mapping[str, Line]) -> Iterator[Evidence]:
                 (i for i, (one, two) in enumerate(zip(text, other, strict=False)) if one != two),
                 min(len(text), len(other)),
             )
-            around = slice(max(0, at - AROUND), at + AROUND)
+            around = slice(max(0, at - CONTEXT_CHARS), at + CONTEXT_CHARS)
             where = (line.where, final[other_name].where)
             yield Evidence(
                 "diverged",

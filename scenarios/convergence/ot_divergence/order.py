@@ -45,7 +45,7 @@ class Entry(msgspec.Struct, frozen=True, array_like=True):
     last: bool = False
 
 
-class Order:
+class OperationLog:
     """The server's log of operations and the text that it produces."""
 
     def __init__(self, text: str) -> None:
@@ -57,7 +57,7 @@ class Order:
     def revision(self) -> int:
         return len(self.entries)
 
-    def take(self, submission: Submission) -> Entry | None:
+    def append(self, submission: Submission) -> Entry | None:
         """Transform and append a submission. Return None if it is a duplicate."""
         known = self._numbers.get(submission.by, 0)
         assert submission.number <= known + 1, "an editor must submit operations in sequence"

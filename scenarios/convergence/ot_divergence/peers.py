@@ -18,14 +18,14 @@ import msgspec
 
 from scenarios.convergence.ot_divergence.operation import Operation, apply, transform
 
-Seen = tuple[int, ...]  # version vector: the number of operations applied from each editor
+VersionVector = tuple[int, ...]  # version vector: the number of operations applied from each editor
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
     """An untransformed operation from editor `site`, with the version vector `seen` of the text it was written for."""
 
     site: int
-    seen: Seen
+    seen: VersionVector
     operation: Operation
     keys: int = 1
     last: bool = False
@@ -36,11 +36,11 @@ class Peer:
 
     def __init__(self, site: int, count: int, text: str) -> None:
         self.text = text
-        self.seen: Seen = (0,) * count
+        self.seen: VersionVector = (0,) * count
         self._site = site
         self._requests: list[list[Request]] = [[] for _ in range(count)]
         self._buffered: list[Request] = []
-        self._transform_cache: dict[tuple[int, int, Seen], Operation] = {}
+        self._transform_cache: dict[tuple[int, int, VersionVector], Operation] = {}
 
     def edit(self, operation: Operation, keys: int = 1, *, last: bool = False) -> Request:
         """Apply a local operation and return the request to send to all other editors."""
@@ -48,7 +48,7 @@ class Peer:
         self._apply(request)
         return request
 
-    def hear(self, request: Request) -> list[tuple[Request, Operation]]:
+    def receive(self, request: Request) -> list[tuple[Request, Operation]]:
         """Buffer a remote request and apply all that are causally ready. Return each with its transformed operation."""
         self._buffered.append(request)
         applied: list[tuple[Request, Operation]] = []
@@ -68,7 +68,7 @@ class Peer:
         self.seen = _with_seen_changed(self.seen, request.site, 1)
         return operation
 
-    def _transformed_to(self, request: Request, seen: Seen) -> Operation:
+    def _transformed_to(self, request: Request, seen: VersionVector) -> Operation:
         """Return the request's operation transformed to the document state `seen`."""
         if request.seen == seen:
             return request.operation
@@ -77,7 +77,7 @@ class Peer:
             self._transform_cache[key] = self._transform_last_step(request, seen)
         return self._transform_cache[key]
 
-    def _transform_last_step(self, request: Request, seen: Seen) -> Operation:
+    def _transform_last_step(self, request: Request, seen: VersionVector) -> Operation:
         for site, count in enumerate(seen):
             before = _with_seen_changed(seen, site, -1)
             if count > request.seen[site] and self._is_reachable(before):
@@ -89,7 +89,7 @@ class Peer:
                 )
         raise AssertionError("no transformation path to the requested document state")
 
-    def _is_reachable(self, seen: Seen) -> bool:
+    def _is_reachable(self, seen: VersionVector) -> bool:
         """Return whether a version vector is causally closed, so that an editor could have been in that state."""
         newest = (self._requests[site][count - 1] for site, count in enumerate(seen) if count)
         return all(
@@ -97,5 +97,5 @@ class Peer:
         )
 
 
-def _with_seen_changed(seen: Seen, site: int, by: int) -> Seen:
+def _with_seen_changed(seen: VersionVector, site: int, by: int) -> VersionVector:
     return (*seen[:site], seen[site] + by, *seen[site + 1 :])

@@ -19,7 +19,7 @@ _SCHEMA = (
 )
 
 
-class Book:
+class ShopDatabase:
     def __init__(self, path: Path | str) -> None:
         self._db = open_db(path, *_SCHEMA)
 
@@ -28,7 +28,7 @@ class Book:
         row = self._db.execute("SELECT state FROM counter").fetchone()
         return None if row is None else row[0]
 
-    def keep(self, state: bytes) -> None:
+    def save_state(self, state: bytes) -> None:
         """Save the counter state."""
         self._db.execute("INSERT OR REPLACE INTO counter VALUES (1, ?)", (state,))
 
@@ -37,7 +37,7 @@ class Book:
         with transaction(self._db):
             self._db.execute("INSERT OR IGNORE INTO orders (id) VALUES (?)", (order,))
             if state is not None:
-                self.keep(state)
+                self.save_state(state)
 
     def has(self, order: str) -> bool:
         return self._db.execute("SELECT 1 FROM orders WHERE id = ?", (order,)).fetchone() is not None
@@ -46,7 +46,7 @@ class Book:
         """Return the orders that the warehouse has not acknowledged, oldest first."""
         return [order for (order,) in self._db.execute("SELECT id FROM orders WHERE NOT sent ORDER BY number")]
 
-    def sent(self, order: str) -> None:
+    def mark_sent(self, order: str) -> None:
         self._db.execute("UPDATE orders SET sent = 1 WHERE id = ?", (order,))
 
     def close(self) -> None:

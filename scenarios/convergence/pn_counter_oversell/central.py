@@ -12,7 +12,7 @@ from typing import Any
 from cluster.backends.etcd.port import Compare, Kv, Put
 
 
-class InRaft:
+class RaftInventory:
     """Inventory in the Raft store, under the run's key `prefix`. Methods may raise `Refused` or `Undecided`."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:

@@ -13,8 +13,8 @@ from typing import Any
 from redis.exceptions import RedisError
 
 from cluster.backends.etcd.port import Refused
-from cluster.backends.redis.client import RedisPort
-from cluster.core.errors import Undecided
+from cluster.backends.redis.client import RedisClient
+from cluster.core.errors import OutcomeUnknown
 
 # KEYS: stock, order receipt. Returns 1 if sold. A bare DECR would go below zero and count a retried order twice.
 SELL = """
@@ -27,10 +27,10 @@ return 1
 STOCK_UP = "return redis.call('SETNX', KEYS[1], ARGV[1])"
 
 
-class InRedis:
-    """Inventory in Redis, under the run's key `prefix`. Methods may raise `Refused` or `Undecided`."""
+class RedisInventory:
+    """Inventory in Redis, under the run's key `prefix`. Methods may raise `Refused` or `OutcomeUnknown`."""
 
-    def __init__(self, port: RedisPort, prefix: str, patience_ms: float) -> None:
+    def __init__(self, port: RedisClient, prefix: str, patience_ms: float) -> None:
         self._port = port
         self._prefix = prefix
         self._stock = f"{prefix}stock"
@@ -46,7 +46,7 @@ class InRedis:
             async with asyncio.timeout(self._timeout_s):
                 return bool(await self._port.script(SELL, (self._stock, f"{self._prefix}order/{order}")))
         except (RedisError, OSError, TimeoutError) as error:
-            raise Undecided(f"no response from Redis: {error}") from None
+            raise OutcomeUnknown(f"no response from Redis: {error}") from None
 
     async def look(self) -> dict[str, Any]:
         try:

@@ -28,14 +28,14 @@ _POLL_S = 0.05
 async def main(process: Process) -> None:
     customers = Customers(process)
     await process.go()
-    polling = process.tasks.create_task(customers.keep_looking())
-    await customers.come()
-    await customers.shops_have_talked()
-    await customers.come_back()
-    await customers.shops_have_talked()
+    polling = process.tasks.create_task(customers.poll_pages())
+    await customers.place_orders()
+    await customers.wait_for_sync()
+    await customers.retry_orders()
+    await customers.wait_for_sync()
     await asyncio.sleep(process.args["stay_ms"] / 1_000)
     polling.cancel()
-    await customers.look()
+    await customers.read_pages()
 
 
 class Customers:
@@ -45,7 +45,7 @@ class Customers:
         self._shops = {shop: Caller(process.socket_of(shop)) for shop in SHOPS}
         self._unsuccessful: list[Order] = []
 
-    async def come(self) -> None:
+    async def place_orders(self) -> None:
         """Place each shop's orders evenly over `lasts_ms`, without waiting for earlier responses."""
         clock = asyncio.get_running_loop().time
         start_s = clock() + self._args["from_ms"] / 1_000
@@ -63,7 +63,7 @@ class Customers:
             result += [(lasts_s * i / count, order) for i, order in enumerate(orders)]
         return sorted(result, key=lambda due: due[0])
 
-    async def come_back(self) -> None:
+    async def retry_orders(self) -> None:
         """Retry the unsuccessful orders one at a time."""
         for order in tuple(self._unsuccessful):
             await self._buy(order, "again")
@@ -81,12 +81,12 @@ class Customers:
         else:
             self._history.info(index, "buy", "the shop could not determine the outcome of the order")
 
-    async def keep_looking(self) -> None:
+    async def poll_pages(self) -> None:
         while True:
-            await self.look()
+            await self.read_pages()
             await asyncio.sleep(self._args["look_ms"] / 1_000)
 
-    async def look(self) -> dict[str, int]:
+    async def read_pages(self) -> dict[str, int]:
         """Read both product pages and return each shop's sync count, omitting shops that report an error."""
         result = {}
         for shop, response in zip(SHOPS, await asyncio.gather(*map(self._read_page, SHOPS)), strict=True):
@@ -101,10 +101,10 @@ class Customers:
         record(index, "look", {"shop": shop, **response.body})
         return response
 
-    async def shops_have_talked(self) -> None:
+    async def wait_for_sync(self) -> None:
         """Wait for two more syncs per shop. The first may already be in progress and miss the latest sales."""
-        before = await self.look()
+        before = await self.read_pages()
         now = dict[str, int]()
         while any(now.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
             await asyncio.sleep(_POLL_S)
-            now = await self.look()
+            now = await self.read_pages()

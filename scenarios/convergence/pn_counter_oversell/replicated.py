@@ -18,9 +18,9 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from scenarios.convergence.pn_counter_oversell.book import Book
+from scenarios.convergence.pn_counter_oversell.book import ShopDatabase
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
-from scenarios.kit.calls import OK, Caller, Handler, Undecided, Unreached
+from scenarios.kit.calls import OK, Caller, Handler, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
 C = TypeVar("C", PnCounter, BoundedCounter)
@@ -29,7 +29,7 @@ C = TypeVar("C", PnCounter, BoundedCounter)
 class Replica(Generic[C]):
     """One shop's replica of the counter. `first` is the initial state, and `exchanges` counts completed syncs."""
 
-    def __init__(self, process: Process, book: Book, first: C) -> None:
+    def __init__(self, process: Process, book: ShopDatabase, first: C) -> None:
         self.name = process.name
         self.exchanges = 0
         self._process = process
@@ -48,7 +48,7 @@ class Replica(Generic[C]):
             try:
                 await self._exchange()
                 self.exchanges += 1
-            except (Undecided, Unreached):
+            except (OutcomeUnknown, Unreached):
                 pass
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
 
@@ -61,7 +61,7 @@ class Replica(Generic[C]):
         self._merge_state((await self._call_peer("merge", **self._state())).body["state"])
 
     async def _call_peer(self, method: str, **args: Any) -> Any:
-        """Call the peer shop. Raise `Undecided` or `Unreached` if it does not respond."""
+        """Call the peer shop. Raise `OutcomeUnknown` or `Unreached` if it does not respond."""
         return await self._peer.call(method, self._process.args["patience_ms"], **args)
 
     def _state(self) -> dict[str, Any]:
@@ -85,7 +85,7 @@ class Replica(Generic[C]):
             self._database.confirm(order, self._saved)
 
 
-class Unbounded(Replica[PnCounter]):
+class PnCounterReplica(Replica[PnCounter]):
     """A replica backed by a PN-counter. Only the shop's local view of the stock limits its sales."""
 
     _acked_sales = 0  # local sales that the peer has acknowledged
@@ -117,7 +117,7 @@ class Unbounded(Replica[PnCounter]):
         self._acked_sales += sold
 
 
-class Escrow(Replica[BoundedCounter]):
+class BoundedCounterReplica(Replica[BoundedCounter]):
     """A replica backed by a bounded counter (escrow). The shop sells only units that it has rights to."""
 
     async def sell(self, order: str) -> bool:
@@ -138,7 +138,7 @@ class Escrow(Replica[BoundedCounter]):
     async def _borrow(self) -> None:
         try:
             self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
-        except (Undecided, Unreached):  # if the transfer did happen, the next sync delivers it
+        except (OutcomeUnknown, Unreached):  # if the transfer did happen, the next sync delivers it
             if self._process.toggle("reclaim") == "when_silent":
                 self._take_over(self._process.args["peer"])
 

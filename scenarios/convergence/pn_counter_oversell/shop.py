@@ -18,11 +18,11 @@ import asyncio
 from typing import Any, Protocol
 
 from cluster.backends.etcd.port import Refused
-from cluster.core.errors import Undecided
-from scenarios.convergence.pn_counter_oversell.book import Book
-from scenarios.convergence.pn_counter_oversell.central import InRaft
+from cluster.core.errors import OutcomeUnknown
+from scenarios.convergence.pn_counter_oversell.book import ShopDatabase
+from scenarios.convergence.pn_counter_oversell.central import RaftInventory
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
-from scenarios.convergence.pn_counter_oversell.replicated import C, Escrow, Unbounded
+from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, C, PnCounterReplica
 from scenarios.kit.calls import OK, Caller, Handler, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
@@ -36,29 +36,29 @@ WAREHOUSE = "warehouse"
 
 
 class Stock(Protocol):
-    """A shop's inventory. Methods raise `Refused` on definite failure and `Undecided` if the outcome is unknown."""
+    """A shop's inventory. Methods raise `Refused` on definite failure and `OutcomeUnknown` if the outcome is unknown."""
 
     async def sell(self, order: str) -> bool: ...
 
     async def look(self) -> dict[str, Any]: ...
 
 
-class Central(Stock, Protocol):
+class CentralStock(Stock, Protocol):
     """An inventory with a single count that all shops share."""
 
     async def stock_up(self, units: int) -> None: ...
 
 
 async def main(process: Process) -> None:
-    database = Book(process.work / f"{process.name}.sqlite")
+    database = ShopDatabase(process.work / f"{process.name}.sqlite")
     stock, methods = await _open_inventory(process, database)
     shop = Shop(process, stock, database)
     await serve(process.socket_of(process.name), {**methods, "buy": shop.buy, "look": shop.look}, process.tasks)
-    process.tasks.create_task(shop.hand_over(Caller(process.socket_of(WAREHOUSE))))
+    process.tasks.create_task(shop.forward_orders(Caller(process.socket_of(WAREHOUSE))))
     await process.for_ever()
 
 
-async def _open_inventory(process: Process, database: Book) -> tuple[Stock, dict[str, Handler]]:
+async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Stock, dict[str, Handler]]:
     """Open the inventory that the `inventory` setting selects. Return it with its RPC handlers for the peer."""
     args = process.args
     units = dict(zip(SHOPS, map(int, args["split"].split("+")), strict=True))
@@ -66,27 +66,27 @@ async def _open_inventory(process: Process, database: Book) -> tuple[Stock, dict
         await central.stock_up(sum(units.values()))
         return central, {}
     replica = (
-        Unbounded(process, database, _with_initial_stock(PnCounter(), units))
+        PnCounterReplica(process, database, _with_initial_stock(PnCounter(), units))
         if process.toggle("inventory") == "pn"
-        else Escrow(process, database, _with_initial_stock(BoundedCounter(), units))
+        else BoundedCounterReplica(process, database, _with_initial_stock(BoundedCounter(), units))
     )
     process.tasks.create_task(replica.keep_exchanging())
     return replica, replica.methods
 
 
-async def _open_central(process: Process) -> Central | None:
+async def _open_central(process: Process) -> CentralStock | None:
     """Connect to the central inventory. Return None if each shop has its own replica."""
     timeout_ms = process.args["patience_ms"]
     if process.toggle("inventory") == "cp":
-        return InRaft(await open_kv(process, RAFT, timeout_ms=timeout_ms), process.key_prefix)
+        return RaftInventory(await open_kv(process, RAFT, timeout_ms=timeout_ms), process.key_prefix)
     if process.toggle("inventory") == "redis":
         # Imported lazily: the Redis client takes longer to load than the rest of the shop.
-        from cluster.backends.redis.client import RedisPort
-        from scenarios.convergence.pn_counter_oversell.central_redis import InRedis
+        from cluster.backends.redis.client import RedisClient
+        from scenarios.convergence.pn_counter_oversell.central_redis import RedisInventory
 
-        port = RedisPort(process.backends[REDIS][0])
+        port = RedisClient(process.backends[REDIS][0])
         await port.ping()
-        return InRedis(port, process.key_prefix, timeout_ms)
+        return RedisInventory(port, process.key_prefix, timeout_ms)
     return None
 
 
@@ -100,7 +100,7 @@ def _with_initial_stock(counter: C, units: dict[str, int]) -> C:
 class Shop:
     """The shop's RPC handlers for customers."""
 
-    def __init__(self, process: Process, stock: Stock, book: Book) -> None:
+    def __init__(self, process: Process, stock: Stock, book: ShopDatabase) -> None:
         self._process = process
         self._stock = stock
         self._database = book
@@ -113,7 +113,7 @@ class Shop:
             sold = self._database.has(order) or await self._stock.sell(order)
         except Refused:
             return UNAVAILABLE, {"certain": True}
-        except Undecided:
+        except OutcomeUnknown:
             return UNAVAILABLE, {"certain": False}
         if not sold:
             return SOLD_OUT, {}
@@ -129,11 +129,11 @@ class Shop:
         except Refused:
             return UNAVAILABLE, {}
 
-    async def hand_over(self, warehouse: Caller) -> None:
+    async def forward_orders(self, warehouse: Caller) -> None:
         """Forward each confirmed order to the warehouse, retrying until it is acknowledged."""
         while True:
             await self._confirmed.wait()
             self._confirmed.clear()
             for order in self._database.unsent():
                 await warehouse.call_until_answered("pack", order=order, shop=self._process.name)
-                self._database.sent(order)
+                self._database.mark_sent(order)

@@ -43,7 +43,7 @@ LAG_MAX = 80  # the highest acceptable lag in log entries, which is a few second
 _STALE_US: Final[Micros] = 1_500 * MS
 
 
-class Alarm(msgspec.Struct, frozen=True):
+class LabAlert(msgspec.Struct, frozen=True):
     """An alert. `value` is the measurement that triggered it, and `says` its message."""
 
     kind: str
@@ -56,7 +56,7 @@ class Alarm(msgspec.Struct, frozen=True):
         return NAMES[self.kind]
 
 
-class Alarms:
+class LabAlertMonitor:
     """Evaluates the alert rules. Call `evaluate` after each update of the cluster view."""
 
     def __init__(self) -> None:
@@ -65,35 +65,35 @@ class Alarms:
         self._baseline_p99_us: list[Micros] = []
         self._baseline_succeeded: list[int] = []  # successful requests per `WINDOW_US`
 
-    def learn(self, view: ClusterView) -> None:
+    def update_baseline(self, view: ClusterView) -> None:
         """Add the current latency and throughput to the baseline. Call this after `evaluate`."""
         if view.ops is not None and view.ops.p99_us:
             self._baseline_p99_us.append(view.ops.p99_us)
             sent, succeeded = self._window_counts(view.ops)
             self._baseline_succeeded += [succeeded] if sent else []
 
-    def look(self, view: ClusterView) -> list[Alarm]:
+    def evaluate(self, view: ClusterView) -> list[LabAlert]:
         """Return the alerts whose condition has held long enough to fire."""
         found = {alarm.kind: alarm for alarm in self._current_alerts(view)}
         self._since = {kind: self._since.get(kind, view.now_us) for kind in found}
         return [alarm for kind, alarm in found.items() if view.now_us - self._since[kind] >= LASTING_US[kind]]
 
-    def _current_alerts(self, view: ClusterView) -> Iterator[Alarm]:
+    def _current_alerts(self, view: ClusterView) -> Iterator[LabAlert]:
         """Yield an alert for each condition that holds at this instant."""
         if view.ops is not None and view.ops.rate:
             yield from self._client_alerts(view.ops)
         if suspected := suspicions(view):
             most = max(suspected.values())
             nodes = [node for node, count in suspected.items() if count == most]
-            yield Alarm("suspected", most, f"{listed(nodes)} suspected by {most} nodes")
+            yield LabAlert("suspected", most, f"{join_nodes(nodes)} suspected by {most} nodes")
         if behind := {node: count for node, count in entries_behind(view).items() if count > LAG_MAX}:
             node, count = max(behind.items(), key=lambda one: one[1])
-            yield Alarm("lag", count, f"{node} is {count} log entries behind the leader")
+            yield LabAlert("lag", count, f"{node} is {count} log entries behind the leader")
 
-    def _client_alerts(self, ops: OpsCounted) -> Iterator[Alarm]:
+    def _client_alerts(self, ops: OpsCounted) -> Iterator[LabAlert]:
         sent, succeeded = self._window_counts(ops)
         if sent and succeeded < sent * SUCCESS_RATE_MIN:
-            yield Alarm(
+            yield LabAlert(
                 "unanswered",
                 sent - succeeded,
                 f"{succeeded} of {sent} requests succeeded in the last {WINDOW_US // SECOND} s",
@@ -101,9 +101,9 @@ class Alarms:
             return
         if ops.p99_us > max(SLOW_US, LATENCY_FACTOR_MAX * (baseline_us := median(self._baseline_p99_us or [0]))):
             baseline = f" (baseline {baseline_us / MS:.0f} ms)" if baseline_us else ""
-            yield Alarm("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{baseline}")
+            yield LabAlert("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{baseline}")
         if sent and succeeded < THROUGHPUT_SHARE_MIN * (usual := median(self._baseline_succeeded or [0])):
-            yield Alarm(
+            yield LabAlert(
                 "throughput",
                 succeeded,
                 f"{succeeded} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})",
@@ -148,6 +148,6 @@ def recent_states(view: ClusterView) -> list[NodeState]:
     return [state for state in states if state is not None and view.now_us - state.at_us < _STALE_US]
 
 
-def listed(nodes: Sequence[NodeId]) -> str:
+def join_nodes(nodes: Sequence[NodeId]) -> str:
     """Join node names as `n1, n2 and n4`."""
     return " and ".join(filter(None, (", ".join(nodes[:-1]), nodes[-1])))

@@ -22,17 +22,17 @@ from cluster.core.types import SECOND, Micros
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
-from scenarios.card.model import Card
-from scenarios.drill.deeds import Deed
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.deeds import DrillAction
 from scenarios.drill.driver import Answer
-from scenarios.drill.history import Rest, TakenUp
+from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
-from scenarios.drill.lab.alarms import Alarms
+from scenarios.drill.lab.alarms import LabAlertMonitor
 from scenarios.drill.lab.observing import LabObserver
-from scenarios.drill.lab.troubles import NO, NODES, trouble_of_seed
+from scenarios.drill.lab.troubles import NO, NODES, pick_fault
 from scenarios.drill.plan import LEVELS, Batch, Plan
-from scenarios.drill.scoring import Played, last_diagnosis
-from scenarios.drill.seen import SeenBatch
+from scenarios.drill.scoring import BatchResult, last_diagnosis
+from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import AlertFired
 
 READY_WITHIN_S = 20.0
@@ -50,7 +50,13 @@ class LabDriver:
     needs_comparison = False
 
     def __init__(
-        self, card: Card, plan: Plan, scale: float, journal: Journal, observer: LabObserver, monitor: Alarms
+        self,
+        card: IncidentSpec,
+        plan: Plan,
+        scale: float,
+        journal: Journal,
+        observer: LabObserver,
+        monitor: LabAlertMonitor,
     ) -> None:
         self._card = card
         self._plan = plan
@@ -59,33 +65,33 @@ class LabDriver:
         self._observer = observer
         self._monitor = monitor
         self._batch_s = LEVELS[plan.level].beat_s * scale
-        self._fault = trouble_of_seed(plan.seed)
+        self._fault = pick_fault(plan.seed)
         self._fault_injected = False
         self._up = False
         self._firing: set[str] = set()  # alert kinds
         self._firing_us: Micros = 0  # how long any alert has been firing in this batch
         self._last_node_number = len(NODES)
         self._baseline_per_s = 0.0  # successful requests
-        self._observations: dict[int, SeenBatch] = {}  # by batch number
+        self._observations: dict[int, BatchObservation] = {}  # by batch number
         self._background: list[asyncio.Task[None]] = []
         self._tasks: asyncio.TaskGroup
         self._session: LiveSession
 
     @property
     def settings(self) -> dict[str, str]:
-        return self._card.toggles("broken")
+        return self._card.variant_settings("broken")
 
-    def resume_state(self) -> Rest | None:
+    def resume_state(self) -> ResumeState | None:
         """Return None: the cluster does not outlive the drill's process."""
         return None
 
-    def resume(self, checkpoint: TakenUp) -> None:
+    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Do nothing: a lab drill has no resume state."""
 
-    def observe(self, *, live: bool = False) -> SeenBatch:
-        return self._observer.seen()
+    def observe(self, *, live: bool = False) -> BatchObservation:
+        return self._observer.snapshot()
 
-    def load_observation(self, batch: Played) -> SeenBatch:
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
         return replace(self._observations[batch.number], opened_s=batch.began_s)
 
     @asynccontextmanager
@@ -119,16 +125,16 @@ class LabDriver:
             before_us = self._view.now_us
             self._view = fold_all(self._view, events)
             if self._journal.running:
-                self._observer.look(self._view)
+                self._observer.update(self._view)
                 self._check_alerts(self._view.now_us - before_us)
         raise EnvironmentFailed(f"the lab stopped: {self._view.closed or 'reason unknown'}")
 
     def _check_alerts(self, elapsed_us: Micros) -> None:
         """Page once for each alert that starts firing. Baseline batches never page; they train the monitor."""
-        firing = self._monitor.look(self._view)
+        firing = self._monitor.evaluate(self._view)
         baseline = self._journal.current is None or not self._journal.current.struck
         if baseline:
-            self._monitor.learn(self._view)
+            self._monitor.update_baseline(self._view)
         if firing:
             self._firing_us += elapsed_us
         for alert in firing:
@@ -138,7 +144,7 @@ class LabDriver:
 
     # ---- batches
 
-    async def run_batch(self, batch: Batch) -> Played:
+    async def run_batch(self, batch: Batch) -> BatchResult:
         began_s = self._journal.batch_began_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
@@ -150,9 +156,9 @@ class LabDriver:
         succeeded_per_s = (self._succeeded - succeeded_before) / took_s
         if not batch.struck:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
-        self._observations[batch.number] = self._observer.seen()
+        self._observations[batch.number] = self._observer.snapshot()
         violations = round(self._firing_us / SECOND)
-        return Played(
+        return BatchResult(
             batch.number,
             batch.struck,
             round(self._journal.batch_offset_s, 3),
@@ -227,7 +233,7 @@ class LabDriver:
         answer(f"sent to the lab: {line}")
         self._journal.add_remark("inject", line)
 
-    async def _repair(self, diagnosis: Deed, index: int) -> None:
+    async def _repair(self, diagnosis: DrillAction, index: int) -> None:
         """Wait for the crew, heal the lab if the diagnosis is right, and store the result in action number `index`."""
         await asyncio.sleep(CREW_S * self._scale)
         right = diagnosis.answer_id == self._fault.id

@@ -13,7 +13,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.view import ClusterView, LogLine
 from scenarios.drill.lab.alarms import entries_behind, recent_states
-from scenarios.drill.seen import SeenBatch, SeenLine, SeenProcess
+from scenarios.drill.seen import BatchObservation, ObservedLine, ObservedProcess
 
 CLIENTS = "clients"
 # Log line kind -> its wording in a node's own log. Other kinds are hidden.
@@ -45,7 +45,7 @@ class LabObserver:
         self._began_us: Micros = 0
         self._log_total = self._sent_before = self._succeeded_before = 0
         self._sampled_us: Micros = 0
-        self._lines: list[SeenLine] = []
+        self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
         self._silent_us: dict[NodeId, Micros] = {}
         self._samples: dict[str, list[int]] = {}  # one sample per second
@@ -64,7 +64,7 @@ class LabObserver:
         self._paused = {name for name, node in view.nodes.items() if node.process == "paused"}
         self._view = view
 
-    def look(self, view: ClusterView) -> None:
+    def update(self, view: ClusterView) -> None:
         self._view = view
         new_lines = (
             view.log[len(view.log) - (view.log_total - self._log_total) :] if view.log_total > self._log_total else ()
@@ -83,7 +83,7 @@ class LabObserver:
 
     def write(self, process: str, text: str, at_us: Micros) -> None:
         """Add a log line from a source other than a node, such as the repair crew."""
-        self._lines.append(SeenLine(at_us * _US_NS, f"trace/{process}", text))
+        self._lines.append(ObservedLine(at_us * _US_NS, f"trace/{process}", text))
 
     def _add_log_line(self, line: LogLine) -> None:
         resumed = line.kind == "UP" and line.node in self._paused
@@ -96,7 +96,7 @@ class LabObserver:
             return
         # The text of a process change names the fault that caused it, which would give the answer away.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._lines.append(SeenLine(line.at_us * _US_NS, f"trace/{line.node}", f"{verb}: {text}"))
+        self._lines.append(ObservedLine(line.at_us * _US_NS, f"trace/{line.node}", f"{verb}: {text}"))
         self._counts[f"{line.node} {verb}"] += 1
 
     def _measure(self, view: ClusterView) -> None:
@@ -110,15 +110,15 @@ class LabObserver:
             metrics[_P99_METRIC] = view.ops.p99_us // MS
         for name, value in metrics.items():
             process, _, what = name.partition(" ")
-            self._lines.append(SeenLine(view.now_us * _US_NS, f"trace/{process}", f"{what}={value}", steady=True))
+            self._lines.append(ObservedLine(view.now_us * _US_NS, f"trace/{process}", f"{what}={value}", steady=True))
             self._samples.setdefault(name, []).append(value)
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_EVERY_S == 1:
             self._lines += [
-                SeenLine(state.at_us * _US_NS, f"trace/{state.node}", _format_status(state))
+                ObservedLine(state.at_us * _US_NS, f"trace/{state.node}", _format_status(state))
                 for state in recent_states(view)
             ]
 
-    def seen(self) -> SeenBatch:
+    def snapshot(self) -> BatchObservation:
         """Summarize the batch so far."""
         view = self._view
         counts = self._counts | {name: round(median(values)) for name, values in self._samples.items()}
@@ -126,13 +126,13 @@ class LabObserver:
             counts[f"{CLIENTS} requests sent"] = view.ops.invoked - self._sent_before
             counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
         processes = tuple(
-            SeenProcess(name, node.process != "down", node.pid, 1, self._silent_us.get(name, 0) / SECOND)
+            ObservedProcess(name, node.process != "down", node.pid, 1, self._silent_us.get(name, 0) / SECOND)
             for name, node in view.nodes.items()
         )
         files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))
         lines = tuple(sorted(self._lines, key=lambda line: line.at_ns))
         began_ns = self._began_us * _US_NS
-        return SeenBatch(began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns)
+        return BatchObservation(began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns)
 
 
 def _format_status(state: NodeState) -> str:

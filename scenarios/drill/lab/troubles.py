@@ -17,9 +17,9 @@ import msgspec
 
 from cluster.core.types import NodeId
 from scenarios.card.diagnoses import Diagnosis
-from scenarios.card.model import Card, Drill, Head, Rule, SeedRow, Toggle
+from scenarios.card.model import Drill, IncidentSpec, ScenarioInfo, SeedRow, SettingSpec, VerdictRule
 from scenarios.card.processes import Proc
-from scenarios.drill.lab.alarms import listed
+from scenarios.drill.lab.alarms import join_nodes
 from scenarios.drill.lab.former_wordings import former_wordings
 from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
 
@@ -31,7 +31,7 @@ WHERE_TO_LOOK = "Compare the nodes: log gaps, replication lag, disk latency, pee
 _FOR = "60min"
 
 
-class Kind(msgspec.Struct, frozen=True):
+class FaultKind(msgspec.Struct, frozen=True):
     """A type of fault.
 
     Attributes:
@@ -54,7 +54,7 @@ class Kind(msgspec.Struct, frozen=True):
 
 
 KINDS = {
-    "stopped": Kind(
+    "stopped": FaultKind(
         one="Hung process on {nodes}",
         many="Hung processes on {nodes}",
         command=f"pause {{list}} {_FOR}",
@@ -66,7 +66,7 @@ error. The only symptom is silence, and only a timeout ends the wait.""",
             "Kill and restart the process if it does not recover",
         ),
     ),
-    "killed": Kind(
+    "killed": FaultKind(
         one="Crashed process on {nodes}",
         many="Crashed processes on {nodes}",
         command=f"crash {{list}} for {_FOR}",
@@ -78,7 +78,7 @@ failures that it can tolerate. Alert on every node that is down.""",
             "Run the process under a supervisor that restarts it",
         ),
     ),
-    "hung": Kind(
+    "hung": FaultKind(
         one="Stalled disk on {nodes}",
         many="Stalled disks on {nodes}",
         command=f"disk {{list}} hang for {_FOR}",
@@ -88,7 +88,7 @@ with a stalled disk cannot acknowledge entries or vote, and falls behind. Monito
 write.""",
         actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
     ),
-    "apart": Kind(
+    "apart": FaultKind(
         one="Network partition isolating {nodes}",
         many="Network partition separating {nodes} from {others}",
         command=f"cut {{list}} | {{rest}} for {_FOR}",
@@ -101,7 +101,7 @@ which side continues: only a majority of all voters can commit.""",
         ),
         counts=(1, 2),
     ),
-    "far": Kind(
+    "far": FaultKind(
         one="High latency on all links of the leader, {nodes}",
         many="",
         command=f"slow {{list}} 30ms for {_FOR}",
@@ -115,7 +115,7 @@ every write waits for it. Transfer leadership to a healthy node.""",
 }
 
 
-class Trouble(msgspec.Struct, frozen=True):
+class LabFault(msgspec.Struct, frozen=True):
     """A fault on specific nodes. `kind` is a key of `KINDS`."""
 
     kind: str
@@ -128,13 +128,13 @@ class Trouble(msgspec.Struct, frozen=True):
 
     @property
     def choice(self) -> Choice:
-        return Choice(self.id, self.says, former_wordings(self.kind, self.nodes, self._others))
+        return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._others))
 
     @property
-    def says(self) -> str:
+    def description(self) -> str:
         kind = KINDS[self.kind]
         return (kind.one if len(self.nodes) == 1 else kind.many).format(
-            nodes=listed(self.nodes), others=listed(self._others)
+            nodes=join_nodes(self.nodes), others=join_nodes(self._others)
         )
 
     @property
@@ -151,24 +151,24 @@ class Trouble(msgspec.Struct, frozen=True):
         return tuple(node for node in NODES if node not in self.nodes)
 
 
-def troubles() -> Iterator[Trouble]:
+def all_faults() -> Iterator[LabFault]:
     """Yield every fault that a drill can have."""
     for name, kind in KINDS.items():
         for count in kind.counts:
-            yield from (Trouble(name, nodes) for nodes in combinations(NODES, count))
+            yield from (LabFault(name, nodes) for nodes in combinations(NODES, count))
 
 
-def trouble_of_seed(seed: int) -> Trouble:
+def pick_fault(seed: int) -> LabFault:
     """Pick a fault from the seed. The kind is sampled before the nodes, so that all kinds are equally likely."""
     rng = random.Random(f"{seed}/{LAB}")
     kind = rng.choice(list(KINDS))
     count = rng.choice(KINDS[kind].counts)
-    return rng.choice([fault for fault in troubles() if fault.kind == kind and len(fault.nodes) == count])
+    return rng.choice([fault for fault in all_faults() if fault.kind == kind and len(fault.nodes) == count])
 
 
-def planned(seed: int, level: int, batches: int = 0) -> Plan:
+def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a lab drill. `batches` limits the number of batches; 0 uses the level's default."""
-    fault = trouble_of_seed(seed)
+    fault = pick_fault(seed)
     rules = LEVELS[level]
     rng = random.Random(f"{seed}/{LAB}/{level}")
     quiet = rng.randint(2, 3)
@@ -177,43 +177,51 @@ def planned(seed: int, level: int, batches: int = 0) -> Plan:
     rng.shuffle(choices)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
     return Plan(
-        LAB, seed, level, batch_list, tuple(choice.text for choice in choices), fault.says, (), tuple(choices), fault.id
+        LAB,
+        seed,
+        level,
+        batch_list,
+        tuple(choice.text for choice in choices),
+        fault.description,
+        (),
+        tuple(choices),
+        fault.id,
     )
 
 
-def _wrong_choices(fault: Trouble, rng: random.Random) -> list[Choice]:
+def _wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
     """Return wrong answers, alternating between another fault on the same nodes and the same fault elsewhere."""
     here = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
     places = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
-    there = [Trouble(fault.kind, nodes).choice for nodes in places]
+    there = [LabFault(fault.kind, nodes).choice for nodes in places]
     rng.shuffle(here)
     rng.shuffle(there)
     return [answer for pair in zip_longest(here, there) for answer in pair if answer is not None]
 
 
-def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[Trouble]:
+def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
     """Return the faults that could be offered as answers for `nodes`, including ones that are never injected."""
-    return [Trouble(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.many]
+    return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.many]
 
 
-def card(seed: int) -> Card:
+def build_spec(seed: int) -> IncidentSpec:
     """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
-    fault = trouble_of_seed(seed)
+    fault = pick_fault(seed)
     kind = KINDS[fault.kind]
-    return Card(
-        scenario=Head(LAB, 0, fault.says, "Lab cluster", "agreement", 600.0, ""),
+    return IncidentSpec(
+        scenario=ScenarioInfo(LAB, 0, fault.description, "Lab cluster", "agreement", 600.0, ""),
         seed=SeedRow(
             "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
         ),
         proc=tuple(Proc(node, "cluster.node") for node in NODES),
         toggle=_operator_settings(),
-        verdict=Rule("a second during which an alert was firing", 1),
+        verdict=VerdictRule("a second during which an alert was firing", 1),
         drill=Drill(
             alerts=(),
             diagnosis=tuple(_diagnoses(fault)),
             right_actions=kind.actions,
             telltale=kind.shows,
-            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {listed(fault.nodes)}."),
+            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {join_nodes(fault.nodes)}."),
             shown_by=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=kind.lesson,
             reference="",
@@ -223,18 +231,18 @@ def card(seed: int) -> Card:
     )
 
 
-def _diagnoses(fault: Trouble) -> Iterator[Diagnosis]:
+def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
     """Yield every possible answer; the wrong ones with the symptoms that they would have caused."""
     for count in range(1, len(NODES) // 2 + 2):
         for nodes in combinations(NODES, count):
             for one in _plausible_faults(nodes):
                 why_not = "" if one == fault else KINDS[one.kind].shows
                 yield Diagnosis(
-                    id=one.id, text=one.says, right=one == fault, why_not=why_not, formerly=one.choice.formerly
+                    id=one.id, text=one.description, right=one == fault, why_not=why_not, formerly=one.choice.formerly
                 )
 
 
-def _operator_settings() -> tuple[Toggle, ...]:
+def _operator_settings() -> tuple[SettingSpec, ...]:
     """Return the operator's actions as settings. Each is a one-off operation, and its value stays "no"."""
     return (
         _operator_setting(
@@ -245,5 +253,5 @@ def _operator_settings() -> tuple[Toggle, ...]:
     )
 
 
-def _operator_setting(name: str, values: tuple[str, ...], help: str) -> Toggle:
-    return Toggle(name, (NO, *values), NO, NO, help, hot=True)
+def _operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
+    return SettingSpec(name, (NO, *values), NO, NO, help, hot=True)

@@ -19,7 +19,7 @@ import asyncio
 from typing import Any
 
 from cluster.backends.etcd.port import Kv, Refused
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
@@ -32,7 +32,7 @@ async def main(process: Process) -> None:
     kv = await open_kv(process, BACKEND, timeout_ms=timeout_ms, attempt_ms=timeout_ms)
     writer = Writer(process, kv)
     await process.go()
-    await writer.work()
+    await writer.run()
 
 
 class Writer:
@@ -44,7 +44,7 @@ class Writer:
         self._every_s = process.args["every_ms"] / 1_000
         self._operations = [one for one in process.args["operations"] if one["writer"] == process.name]
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         loop = asyncio.get_running_loop()
         due = loop.time()
         for operation in self._operations:
@@ -59,7 +59,7 @@ class Writer:
         index = history.invoke("put", value)
         try:
             revision = await self._kv.put(self._key(operation), operation["value"])
-        except Undecided as error:
+        except OutcomeUnknown as error:
             history.info(index, "put", str(error))
         except Refused as error:
             history.fail(index, "put", {**value, "error": str(error)})

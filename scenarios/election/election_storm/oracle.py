@@ -15,8 +15,8 @@ import msgspec
 
 from cluster.check.formats.entry import HistoryEntry, Malformed
 from cluster.check.judge import LINEARIZABLE, KeyViolation
-from cluster.check.judge import judge as judge_operations
-from cluster.check.operations import Operations, operations_of_entries
+from cluster.check.judge import check_history as judge_operations
+from cluster.check.operations import Operations, build_operations
 from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, RecordsBroken
 
 WRITERS = ("w1", "w2", "w3")
@@ -24,7 +24,7 @@ NODES = ("kv1", "kv2", "kv3", "kv4", "kv5")
 FLAP_MS = 10_000
 WINDOW_MS = 500
 BUDGET_MS = 1_500
-ASKED_MIN = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
+REQUESTS_MIN = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
 DELAYED_MIN = 500
 
 
@@ -35,7 +35,7 @@ class Flap(msgspec.Struct, frozen=True):
     end_ns: int
     where: tuple[str, ...]
 
-    def holds(self, at_ns: int) -> bool:
+    def contains(self, at_ns: int) -> bool:
         return self.begin_ns <= at_ns < self.end_ns
 
 
@@ -48,7 +48,7 @@ def judge(records: Records, params: Params) -> Judgement:
         and flap.end_ns - flap.begin_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
         "a leader acknowledged writes before the flap": flap is not None and _had_leader_before(records, history, flap),
         "every writer kept sending requests": flap is not None
-        and all(_requests_during_flap(records, writer, flap) >= ASKED_MIN for writer in WRITERS),
+        and all(_requests_during_flap(records, writer, flap) >= REQUESTS_MIN for writer in WRITERS),
         "at least 500 messages were delayed": flap is not None and _messages_during_flap(records, flap) >= DELAYED_MIN,
         "the linearizability check was conclusive": not result.undecided,
     }
@@ -85,7 +85,7 @@ def _acked_writes(history: list[Line]) -> list[Line]:
 def _gaps(history: list[Line], flap: Flap, window_ns: float) -> Iterator[tuple[Line, Line]]:
     """Yield the gaps of at least one window between acknowledged writes. The flap's start and end also bound gaps."""
     ends = [Line(where, {"time": at_ns}) for where, at_ns in zip(flap.where, (flap.begin_ns, flap.end_ns), strict=True)]
-    acked = [line for line in _acked_writes(history) if flap.holds(line["time"])]
+    acked = [line for line in _acked_writes(history) if flap.contains(line["time"])]
     for since, until in pairwise([ends[0], *acked, ends[1]]):
         if until["time"] - since["time"] >= window_ns:
             yield since, until
@@ -118,23 +118,23 @@ def _had_leader_before(records: Records, history: list[Line], flap: Flap) -> boo
 
 
 def _requests_during_flap(records: Records, writer: str, flap: Flap) -> int:
-    return sum(line["type"] == "invoke" and flap.holds(line["time"]) for line in records.history(writer))
+    return sum(line["type"] == "invoke" and flap.contains(line["time"]) for line in records.history(writer))
 
 
 def _messages_during_flap(records: Records, flap: Flap) -> int:
     """Count the messages that the nodes reported sending during the flap. All of them were delayed."""
     total = 0
     for node in NODES:
-        counts = [line["sent"] for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])]
+        counts = [line["sent"] for line in records.trace(node, "raft.state") if flap.contains(line["mono_ns"])]
         total += max(0, counts[-1] - counts[0]) if counts else 0
     return total
 
 
 def _metrics(records: Records, history: list[Line], flap: Flap) -> dict[str, int | float]:
     terms = [
-        line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.holds(line["mono_ns"])
+        line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.contains(line["mono_ns"])
     ]
-    times = [line["time"] for line in _acked_writes(history) if flap.holds(line["time"])]
+    times = [line["time"] for line in _acked_writes(history) if flap.contains(line["time"])]
     longest_ns = max(after - before for before, after in pairwise([flap.begin_ns, *times, flap.end_ns]))
     term_increase = max(terms, default=0) - min(terms, default=0)
     return {
@@ -154,7 +154,7 @@ def _operations(history: list[Line]) -> Operations:
     Each call gets its own client ID, because a call that timed out would otherwise leave its client busy forever.
     """
     try:
-        return operations_of_entries([_entry(number, line) for number, line in enumerate(history, 1)], "kv")
+        return build_operations([_entry(number, line) for number, line in enumerate(history, 1)], "kv")
     except Malformed as malformed:
         raise RecordsBroken(history[malformed.line - 1].where, malformed.reason) from None
 

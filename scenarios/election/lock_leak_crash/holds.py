@@ -42,16 +42,16 @@ class Holds(OwnedRedisKeys):
     async def owner_of(self, unit: str) -> str | None:
         return await self._port.get(self._key(unit))
 
-    async def held(self) -> list[str]:
+    async def held_units(self) -> list[str]:
         """Return all units that are currently held."""
         prefix_length = len(self._key(""))
         return [key[prefix_length:] for key in await self._port.keys(self._key(""))]
 
-    async def beat(self, life: str, ttl_ms: int) -> None:
+    async def renew_lease(self, life: str, ttl_ms: int) -> None:
         """Renew a worker's lease for `ttl_ms`. `life` identifies the worker process, as in "w1/4711"."""
         await self._port.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
 
-    async def lives(self, life: str) -> bool:
+    async def has_lease(self, life: str) -> bool:
         return await self._port.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
 
     def _key(self, unit: str) -> str:

@@ -21,7 +21,7 @@ SKU = "sku3"
 UNITS = 5
 LIMIT_NS = 3_000_000_000
 TTL_NS = 2_000_000_000
-ASKED_AFTERWARDS = 10
+LATE_REQUESTS_MIN = 10
 _ENDS = ("sold", "released", "lost", "reaped")
 _NEVER = 2**63
 
@@ -49,7 +49,7 @@ def judge(records: Records, params: Params) -> Judgement:
             span.length_ns > 2 * TTL_NS * params.scale for span in spans
         ),
         "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late)
-        >= ASKED_AFTERWARDS,
+        >= LATE_REQUESTS_MIN,
         "the remaining Redis keys were recorded": any(line["kind"] == "dumped" for line in dump),
     }
     metrics = {

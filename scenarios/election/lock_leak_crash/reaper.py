@@ -12,7 +12,7 @@ import asyncio
 from scenarios.election.lock_leak_crash.holds import Holds
 from scenarios.kit.calls import Caller
 
-BEATS = 4  # lease renewals per lease TTL
+RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 
 
 class Reaper:
@@ -25,19 +25,19 @@ class Reaper:
         self._lease_ms = round(alive_ms)
 
     async def open(self, tasks: asyncio.TaskGroup) -> None:
-        await self._holds.beat(self._life, self._lease_ms)
+        await self._holds.renew_lease(self._life, self._lease_ms)
         tasks.create_task(self._renew_and_reap())
 
     async def _renew_and_reap(self) -> None:
         while True:
-            await asyncio.sleep(self._lease_ms / 1_000 / BEATS)
-            await self._holds.beat(self._life, self._lease_ms)
+            await asyncio.sleep(self._lease_ms / 1_000 / RENEWALS_PER_TTL)
+            await self._holds.renew_lease(self._life, self._lease_ms)
             await self._reap()
 
     async def _reap(self) -> None:
-        for unit in await self._holds.held():
+        for unit in await self._holds.held_units():
             owner = await self._holds.owner_of(unit)
-            if owner is None or await self._holds.lives(owner.rpartition("/")[0]):
+            if owner is None or await self._holds.has_lease(owner.rpartition("/")[0]):
                 continue
             if await self._holds.drop(unit, owner):
                 await self._inventory.call("end", how="reaped", unit=unit, owner=owner)

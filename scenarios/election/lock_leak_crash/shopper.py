@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
 
@@ -37,7 +37,7 @@ async def _purchase(process: Process, purchase: dict[str, Any], at_s: float) -> 
     except Unreached as error:
         process.history.fail(index, "purchase", {**value, "error": str(error)})
         return
-    except Undecided as error:
+    except OutcomeUnknown as error:
         process.history.info(index, "purchase", str(error))
         return
     finally:

@@ -15,10 +15,10 @@ from scenarios.kit.process import Process
 
 NAME = "duty"
 # Timeout for a request to the store.
-PATIENCE_MS = 1_000.0
+TIMEOUT_MS = 1_000.0
 
 
-class Duty(Protocol):
+class LeaderStore(Protocol):
     """A leader lock with a TTL, and a log of completed jobs. `owner` is unique to one leader term."""
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
@@ -37,7 +37,7 @@ class Duty(Protocol):
         """Return all entries of the job log."""
 
 
-class KvDuty:
+class KvLeaderStore:
     """The leader lock and job log in the Raft key-value store."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
@@ -64,11 +64,11 @@ class KvDuty:
         return {entry.key.removeprefix(self._log_prefix) for entry in await self._kv.prefix(self._log_prefix)}
 
 
-async def open_duty(process: Process, lock: str, *, replicated: bool) -> Duty:
+async def open_leader_store(process: Process, lock: str, *, replicated: bool) -> LeaderStore:
     """Open the "redis" or "raft" store. With `replicated`, a Redis write counts only once a replica has it."""
     if lock == "raft":
-        return KvDuty(await open_kv(process, "kv", timeout_ms=PATIENCE_MS), process.key_prefix)
+        return KvLeaderStore(await open_kv(process, "kv", timeout_ms=TIMEOUT_MS), process.key_prefix)
     # Imported lazily: the Redis client takes about 250 ms to load.
-    from scenarios.election.split_brain_scheduler.redis_duty import RedisDuty
+    from scenarios.election.split_brain_scheduler.redis_duty import RedisLeaderStore
 
-    return RedisDuty(process.backends["redis"], process.key_prefix, NAME, replicated=replicated)
+    return RedisLeaderStore(process.backends["redis"], process.key_prefix, NAME, replicated=replicated)

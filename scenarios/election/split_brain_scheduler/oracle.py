@@ -13,7 +13,7 @@ from typing import NamedTuple
 from cluster.check.once import repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-OLD = "s1"
+OLD_LEADER = "s1"
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -32,11 +32,13 @@ def judge(records: Records, params: Params) -> Judgement:
     if params.toggles["lock"] == "raft" or params.toggles["replication"] == "async":
         coverage["another scheduler sent email while s1 was paused"] = bool(_sent_during_pause(records, delivered))
     if params.toggles["stop"] == "before_execute":
-        coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD))
+        coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD_LEADER))
     if params.toggles["lock"] == "redis" and params.toggles["replication"] == "async":
         coverage["two leaders were active at the same time"] = _interleaved(delivered)
     if (params.toggles["lock"], params.toggles["fencing"], params.toggles["stop"]) == ("raft", "on", "before_execute"):
-        fix_checks["the mailer rejected s1's request after the pause"] = any(line["caller"] == OLD for line in rejected)
+        fix_checks["the mailer rejected s1's request after the pause"] = any(
+            line["caller"] == OLD_LEADER for line in rejected
+        )
     over = records.all_done()
     violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, over=over))
     callers = {line["caller"] for line in delivered}
@@ -101,7 +103,7 @@ def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, over: bool)
 
 
 def _pauses_of_old_leader(records: Records) -> list[tuple[int, int]]:
-    return [(pause.from_ns, pause.until_ns) for pause in records.pauses(OLD) if pause.until_ns is not None]
+    return [(pause.from_ns, pause.until_ns) for pause in records.pauses(OLD_LEADER) if pause.until_ns is not None]
 
 
 def _longest_pause_ms(records: Records) -> float:
@@ -112,13 +114,13 @@ def _sent_during_pause(records: Records, delivered: list[Line]) -> list[Line]:
     return [
         line
         for line in delivered
-        if line["caller"] != OLD and any(a < line["mono_ns"] < b for a, b in _pauses_of_old_leader(records))
+        if line["caller"] != OLD_LEADER and any(a < line["mono_ns"] < b for a, b in _pauses_of_old_leader(records))
     ]
 
 
 def _interleaved(delivered: list[Line]) -> bool:
     """Return whether senders alternated (A, B, A), which consecutive leader terms do not produce."""
     # Ignore s1: it sends once when it resumes, regardless of the current leader.
-    callers = [line["caller"] for line in delivered if line["caller"] != OLD]
+    callers = [line["caller"] for line in delivered if line["caller"] != OLD_LEADER]
     changes = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
     return len(changes) > len(set(changes))

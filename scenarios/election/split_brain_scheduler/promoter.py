@@ -23,8 +23,8 @@ from urllib.parse import urlsplit
 
 from redis.exceptions import RedisError
 
-from cluster.backends.redis.client import RedisPort
-from cluster.core.detect.verdicts import Detector
+from cluster.backends.redis.client import RedisClient
+from cluster.core.detect.verdicts import FailureDetector
 from cluster.core.errors import FaultlineError
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS
@@ -48,8 +48,8 @@ class Promoter:
         self._process = process
         args = process.args
         urls = process.backends[PRIMARY]
-        self._old = RedisPort(urls[0])
-        self._new = RedisPort(urls[1])
+        self._old = RedisClient(urls[0])
+        self._new = RedisClient(urls[1])
         self._new_address = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
         self._others = [Caller(process.socket_of(name)) for name in args["others"]]
@@ -67,7 +67,7 @@ class Promoter:
             primary = await self._probe()
             if primary is not None:
                 for detector in self._detectors.values():
-                    detector.heard(PRIMARY, now_us())
+                    detector.record_heartbeat(PRIMARY, now_us())
             if not self._promoted and self._is_primary_down() and await self._majority_agrees():
                 await self._promote()
             elif self._promoted and primary and self._process.args["speaks"]:
@@ -108,6 +108,6 @@ class Promoter:
             return False
 
 
-def _detector(form: str, probe_ms: float, timeout_ms: float) -> Detector:
+def _detector(form: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
     policy = DetectPolicy(decider=form, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
-    return Detector(policy, [PRIMARY])
+    return FailureDetector(policy, [PRIMARY])

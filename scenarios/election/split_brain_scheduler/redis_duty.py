@@ -14,13 +14,13 @@ from typing import Any, TypeVar, cast
 
 from redis.exceptions import RedisError
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import FaultlineError
 from scenarios.kit.on_redis import EXTEND, RELEASE
 from scenarios.kit.redis_lock import ACQUIRE
 
 # Timeout per server: long enough for a busy machine, but short compared with the lock TTL.
-PATIENCE_S = 0.5
+TIMEOUT_S = 0.5
 WAIT_MS = 100
 _RECORD = "return redis.call('sadd', KEYS[1], ARGV[1])"
 _RECORDED = "return redis.call('smembers', KEYS[1])"
@@ -31,11 +31,11 @@ class NoPrimary(FaultlineError):
     """No server reported the primary role and completed the request."""
 
 
-class RedisDuty:
+class RedisLeaderStore:
     """A `LeaderStore` on whichever Redis server is currently the primary."""
 
     def __init__(self, urls: Iterable[str], prefix: str, name: str, *, replicated: bool) -> None:
-        self._ports = [RedisPort(url) for url in urls]  # the most recent primary comes first
+        self._ports = [RedisClient(url) for url in urls]  # the most recent primary comes first
         self._keys = (f"{prefix}lock:{name}", f"{prefix}lock:{name}:token")
         self._log_key = f"{prefix}done"
         self._replicated = replicated
@@ -71,7 +71,7 @@ class RedisDuty:
     async def _write(self, script: str, keys: tuple[str, ...], *values: str | int) -> tuple[Any, bool]:
         """Run a script on the primary. Return its result and whether it met the replication requirement."""
 
-        async def write(port: RedisPort) -> tuple[Any, bool]:
+        async def write(port: RedisClient) -> tuple[Any, bool]:
             if not self._replicated:
                 return await port.script(script, keys, *values), True
             result, replicas = await port.script_on_replicas(script, keys, *values, replicas=1, timeout_ms=WAIT_MS)
@@ -79,11 +79,11 @@ class RedisDuty:
 
         return await self._on_primary(write)
 
-    async def _on_primary(self, do: Callable[[RedisPort], Awaitable[T]]) -> T:
+    async def _on_primary(self, do: Callable[[RedisClient], Awaitable[T]]) -> T:
         """Run `do` on the primary. The role is checked on every call, because clients are not notified of failovers."""
         for port in tuple(self._ports):
             try:
-                async with asyncio.timeout(PATIENCE_S):
+                async with asyncio.timeout(TIMEOUT_S):
                     if not await port.primary():
                         continue
                     result = await do(port)

@@ -21,22 +21,22 @@ import secrets
 from typing import Any
 
 from cluster.core.errors import FaultlineError
-from scenarios.election.split_brain_scheduler.duty import Duty, open_duty
+from scenarios.election.split_brain_scheduler.duty import LeaderStore, open_leader_store
 from scenarios.kit.calls import OK, Caller
 from scenarios.kit.process import Process
 from scenarios.lines import now_ns
 
 
 async def main(process: Process) -> None:
-    store = await open_duty(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
+    store = await open_leader_store(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
     mailer = await Caller.connect(process.socket_of("mailer"))
     await process.go()
     began_ns = (await mailer.call("began")).body["mono_ns"]
-    await Scheduler(process, store, mailer, began_ns).work()
+    await Scheduler(process, store, mailer, began_ns).run()
 
 
 class Scheduler:
-    def __init__(self, process: Process, duty: Duty, mailer: Caller, began_ns: int) -> None:
+    def __init__(self, process: Process, duty: LeaderStore, mailer: Caller, began_ns: int) -> None:
         self._process = process
         self._store = duty
         self._mailer = mailer
@@ -46,7 +46,7 @@ class Scheduler:
         self._jobs: list[dict[str, Any]] = sorted(process.args["jobs"], key=lambda job: (job["slot"], job["job"]))
         self._end_ns = began_ns + round(process.args["slots"] * self._slot_ns)
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         while now_ns() < self._end_ns:
             owner = f"{self._process.name}-{secrets.token_hex(8)}"
             token = await self._try_to_acquire(owner)

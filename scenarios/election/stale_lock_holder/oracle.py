@@ -8,8 +8,8 @@ from __future__ import annotations
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-OLD = "w1"
-NEW = "w2"
+OLD_HOLDER = "w1"
+NEW_HOLDER = "w2"
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -17,7 +17,7 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger("payd")
     charged = [line for line in ledger if line["kind"] == "charged"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
-    late = records.sent_after_pause(OLD)
+    late = records.sent_after_pause(OLD_HOLDER)
     fix_checks: dict[str, bool] = {}
     coverage = {
         "every order's lock passed from w1 to w2": bool(orders) and set(orders) == _orders_with_two_holders(records),
@@ -25,7 +25,7 @@ def judge(records: Records, params: Params) -> Judgement:
         and set(orders) == {line["value"]["order"] for line in late},
     }
     if params.toggles["fencing"] == "on":
-        fenced = {line["order"] for line in rejected if line["caller"] == OLD}
+        fenced = {line["order"] for line in rejected if line["caller"] == OLD_HOLDER}
         fix_checks["payd received and rejected every late charge"] = bool(orders) and set(orders) == fenced
     finished = {"both workers finished all orders": records.all_done()}
     violations = _violations(
@@ -73,17 +73,24 @@ def _describe_duplicate(first: Line, again: Line) -> str:
 
 def _orders_reported_charged(records: Records) -> set[str]:
     """Return the orders whose charge the payment service acknowledged to a worker."""
-    return {line["value"]["order"] for worker in (OLD, NEW) for line in records.history(worker) if line["type"] == "ok"}
+    return {
+        line["value"]["order"]
+        for worker in (OLD_HOLDER, NEW_HOLDER)
+        for line in records.history(worker)
+        if line["type"] == "ok"
+    }
 
 
 def _orders_with_two_holders(records: Records) -> set[str]:
     """Return the orders whose lock w2 acquired after w1 did and before w1 could release it."""
-    old = {line["order"]: line["mono_ns"] for line in reversed(records.trace(OLD, "lock.acquired"))}
-    new = {line["order"]: line["mono_ns"] for line in reversed(records.trace(NEW, "lock.acquired"))}
-    lost = {line["order"] for line in records.trace(OLD, "lock.lost")}
+    old = {line["order"]: line["mono_ns"] for line in reversed(records.trace(OLD_HOLDER, "lock.acquired"))}
+    new = {line["order"]: line["mono_ns"] for line in reversed(records.trace(NEW_HOLDER, "lock.acquired"))}
+    lost = {line["order"] for line in records.trace(OLD_HOLDER, "lock.lost")}
     return {order for order in old if order in new and new[order] > old[order] and order in lost}
 
 
 def _pause_metric(records: Records) -> dict[str, int | float]:
-    lengths = [(pause.until_ns - pause.from_ns) / 1e6 for pause in records.pauses(OLD) if pause.until_ns is not None]
+    lengths = [
+        (pause.until_ns - pause.from_ns) / 1e6 for pause in records.pauses(OLD_HOLDER) if pause.until_ns is not None
+    ]
     return {"pause_ms": round(max(lengths), 1)} if lengths else {}

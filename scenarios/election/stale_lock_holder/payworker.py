@@ -21,7 +21,7 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from scenarios.election.stale_lock_holder.locks import Lock, open_lock
-from scenarios.kit.calls import OK, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
 
@@ -31,7 +31,7 @@ async def main(process: Process) -> None:
     fraud = await Caller.connect(process.socket_of("fraud"))
     worker = Worker(process, lock, payd, fraud)
     await process.go()
-    await worker.work()
+    await worker.run()
 
 
 class Worker:
@@ -47,7 +47,7 @@ class Worker:
         self._orders: list[dict[str, Any]] = process.args["orders"]
         self._held = 0
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         await asyncio.gather(*map(self._retry_until_charged, self._orders))
 
     async def _retry_until_charged(self, order: dict[str, Any]) -> None:
@@ -95,7 +95,7 @@ class Worker:
         index = self._process.history.invoke("charge", value)
         try:
             response = await self._payd.call("charge", caller=self._process.name, request=index, **value)
-        except (Undecided, Unreached) as error:
+        except (OutcomeUnknown, Unreached) as error:
             self._process.history.info(index, "charge", str(error))
             return False
         if response.status == OK:

@@ -18,7 +18,7 @@ from typing import TypeVar
 
 from redis.exceptions import RedisError
 
-from cluster.backends.redis.client import CONNECT_TIMEOUT_S, RedisPort
+from cluster.backends.redis.client import CONNECT_TIMEOUT_S, RedisClient
 from cluster.core.errors import EnvironmentFailed
 from scenarios.kit.redis_lock import RedisLock
 from scenarios.lines import now_ns
@@ -26,7 +26,7 @@ from scenarios.lines import now_ns
 NO_TOKEN = 0
 _DRIFT_SHARE = 0.01
 _DRIFT_MS = 2
-PATIENCE_S = 0.5
+TIMEOUT_S = 0.5
 _TIMEOUT_SHARE = 0.25  # of the lock TTL
 T = TypeVar("T")
 
@@ -41,7 +41,7 @@ class Redlock:
     @classmethod
     async def open(cls, urls: Iterable[str], prefix: str) -> Redlock:
         """Connect to the servers. Raise `EnvironmentFailed` unless a majority responds."""
-        ports = [RedisPort(url) for url in urls]
+        ports = [RedisClient(url) for url in urls]
         lock = cls(RedisLock(port, prefix) for port in ports)
         results = await asyncio.gather(
             *(asyncio.wait_for(port.ping(), CONNECT_TIMEOUT_S) for port in ports), return_exceptions=True
@@ -81,7 +81,7 @@ class Redlock:
 
     async def _call_all(self, call: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf) -> list[T | None]:
         """Call all servers concurrently. The result is None for a server that fails or times out."""
-        timeout_s = min(PATIENCE_S, ttl_ms * _TIMEOUT_SHARE / 1_000)
+        timeout_s = min(TIMEOUT_S, ttl_ms * _TIMEOUT_SHARE / 1_000)
 
         async def call_one(server: RedisLock) -> T | None:
             try:

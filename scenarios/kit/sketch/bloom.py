@@ -44,7 +44,7 @@ def shape_for(expected: int, error_rate: float) -> Shape:
     return Shape(bits, max(1, round(bits / expected * math.log(2))))
 
 
-def error_of(shape: Shape, items: int) -> float:
+def expected_error_rate(shape: Shape, items: int) -> float:
     """Return the expected false positive rate after adding `items` distinct items: (1 - e^(-kn/m))^k."""
     return (1 - math.exp(-shape.hashes * items / shape.bits)) ** shape.hashes
 

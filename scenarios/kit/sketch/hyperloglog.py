@@ -29,8 +29,8 @@ DENSE = 0
 HEADER_BYTES = 16
 REGISTER_BITS = 6
 COUNT_STALE = 1 << 63  # marks the header's cached cardinality as invalid, so that readers recompute it
-PRECISION_LEAST = 4
-PRECISION_MOST = 16
+PRECISION_MIN = 4
+PRECISION_MAX = 16
 REDIS_PRECISION = 14
 SEEDS = 1 << 16
 
@@ -46,14 +46,14 @@ class HyperLogLog:
     """
 
     def __init__(self, precision: int, seed: int = 0) -> None:
-        assert PRECISION_LEAST <= precision <= PRECISION_MOST
+        assert PRECISION_MIN <= precision <= PRECISION_MAX
         assert 0 <= seed < SEEDS
         self.precision = precision
         self.seed = seed
         self.registers = bytearray(1 << precision)
 
     def add(self, item: str) -> None:
-        bits = hash_of(item, self.seed)
+        bits = hash_item(item, self.seed)
         at = bits & (len(self.registers) - 1)
         rest = bits >> self.precision
         self.registers[at] = max(self.registers[at], _rank(rest, HASH_BITS - self.precision))
@@ -98,7 +98,7 @@ class HyperLogLog:
         return header + packed.to_bytes(len(self.registers) * REGISTER_BITS // 8, "little")
 
 
-def hash_of(item: str, seed: int) -> int:
+def hash_item(item: str, seed: int) -> int:
     """Return the seeded 64-bit hash of an item."""
     digest = hashlib.blake2b(item.encode(), digest_size=HASH_BITS // 8, salt=seed.to_bytes(2, "little")).digest()
     return int.from_bytes(digest, "little")
@@ -112,10 +112,7 @@ def is_dense(data: bytes) -> bool:
 def from_bytes(data: bytes) -> HyperLogLog:
     """Decode a dense sketch written by `to_bytes` or by Redis. Raise `Incompatible` for any other data."""
     precision = (data[5] or REDIS_PRECISION) if is_dense(data) else 0
-    if (
-        not PRECISION_LEAST <= precision <= PRECISION_MOST
-        or len(data) != HEADER_BYTES + (REGISTER_BITS << precision) // 8
-    ):
+    if not PRECISION_MIN <= precision <= PRECISION_MAX or len(data) != HEADER_BYTES + (REGISTER_BITS << precision) // 8:
         raise Incompatible("invalid sketch: expected a HyperLogLog in the Redis dense encoding")
     sketch = HyperLogLog(precision, int.from_bytes(data[6:8], "little"))
     body = data[HEADER_BYTES:]
@@ -125,7 +122,7 @@ def from_bytes(data: bytes) -> HyperLogLog:
     return sketch
 
 
-def merged(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperLogLog:
+def merge_sketches(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperLogLog:
     """Return the union of one or more sketches, at their lowest precision.
 
     Raise `Incompatible` if their hash seeds differ, unless `ask_seeds` is false.
@@ -134,10 +131,10 @@ def merged(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperL
     if ask_seeds and len(seeds) > 1:
         raise Incompatible(f"cannot merge sketches with {len(seeds)} different hash seeds")
     lowest = min(sketch.precision for sketch in sketches)
-    return zipped([sketch.fold(lowest) for sketch in sketches])
+    return merge_unchecked([sketch.fold(lowest) for sketch in sketches])
 
 
-def zipped(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
+def merge_unchecked(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
     """Return the register-wise maximum, truncated to the smallest sketch.
 
     The result is correct only if all sketches have the same precision and seed, which is not checked.

@@ -15,7 +15,7 @@ PAUSED = ("db3", "db5")
 KILLED = "db6"
 SURVIVORS = ("db1", "db2", "db3", "db4", "db5")
 PAUSE_MS = 1_300
-NOTICED_MS = 4_000
+DETECTION_MS = 4_000
 WAITING_MIN = 20
 
 
@@ -96,7 +96,7 @@ def _crash_was_detected(records: Records, scale: float) -> bool:
     deaths = records.deaths(KILLED, killed=True)
     if not deaths:
         return False
-    within = range(deaths[0], deaths[0] + round(NOTICED_MS * scale * 1e6))
+    within = range(deaths[0], deaths[0] + round(DETECTION_MS * scale * 1e6))
     verdicts = {node: records.trace(node, "store.verdict") for node in SURVIVORS}
     return all(
         any(line["of"] == KILLED and line["dead"] and line["mono_ns"] in within for line in lines)

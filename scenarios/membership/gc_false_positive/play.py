@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.ring import Member, Standing, even_tokens
+from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from scenarios.model import Metamorphic
 
 NODES = 6
@@ -16,7 +16,7 @@ KEYS = 2_700
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return keys whose owners rotate, so that the same number of writes queue at a paused node in every run."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)])
-    placement = Placement({node: Member(1, Standing.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
+    placement = Placement({node: Member(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     owned: dict[str, list[str]] = {node: [] for node in tokens}
     number = first

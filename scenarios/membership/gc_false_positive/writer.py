@@ -23,12 +23,12 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
 BACKEND = "db"
-COPIES = 2
+REPLICATION_FACTOR = 2
 
 
 async def main(process: Process) -> None:
     args = process.args
-    writer = Writer(process, Store(process, BACKEND, factor=COPIES))
+    writer = Writer(process, Store(process, BACKEND, factor=REPLICATION_FACTOR))
     await process.go()
     loop = asyncio.get_running_loop()
     start_s = loop.time()

@@ -16,17 +16,17 @@ PROBER = "prober"
 SEED = "db1"
 OTHERS = tuple(f"db{number}" for number in range(2, 10))
 ALLOWED_MS = 10_000
-DARK_MS = 23_500
+SEED_DOWN_MS = 23_500
 TOGETHER_MS = 2_000
 ROWS_MIN = 500
 TOGETHER_MIN = 6
 GAVE_UP_MIN = 6
 SERVED = 0.95  # share of a round's probes that must succeed
 ROUNDS = 4  # consecutive successful rounds, at four rounds per second
-NO_SEEDS = 1
+NO_SEEDS_EXIT_STATUS = 1
 
 
-class Round(msgspec.Struct):
+class ProbeRound(msgspec.Struct):
     """The probes that were sent at the same time, one per token range."""
 
     at_ns: int
@@ -57,7 +57,7 @@ def judge(records: Records, params: Params) -> Judgement:
     violations += [
         _lost_row(line) for line in history if line["f"] == "probe" and line["type"] == "ok" and _is_lost(line)
     ]
-    gave_up = sum(line["event"] == "exited" and line["status"] == NO_SEEDS for line in records.supervisor())
+    gave_up = sum(line["event"] == "exited" and line["status"] == NO_SEEDS_EXIT_STATUS for line in records.supervisor())
     return Judgement(
         tuple(violations),
         {
@@ -89,7 +89,7 @@ def _coverage(records: Records, params: Params, power_ns: int, gave_up: int) -> 
         f"at least {TOGETHER_MIN} nodes restarted within 2 s": (
             sum(at - power_ns <= TOGETHER_MS * ms for at in restarts_ns) >= TOGETHER_MIN
         ),
-        "db1 restarted 24 s after the other nodes": seed_ns - power_ns >= DARK_MS * ms,
+        "db1 restarted 24 s after the other nodes": seed_ns - power_ns >= SEED_DOWN_MS * ms,
     }
     toggles = params.toggles
     if (toggles["seeds"], toggles["on_no_seed"], toggles["saved_peers"]) == ("one", "exit", "off"):
@@ -97,15 +97,15 @@ def _coverage(records: Records, params: Params, power_ns: int, gave_up: int) -> 
     return coverage
 
 
-def _group_rounds(history: list[Line]) -> list[Round]:
+def _group_rounds(history: list[Line]) -> list[ProbeRound]:
     """Group the probes into rounds, in chronological order."""
-    rounds: dict[int, Round] = {}
-    of_probe: dict[int, Round] = {}
+    rounds: dict[int, ProbeRound] = {}
+    of_probe: dict[int, ProbeRound] = {}
     for line in history:
         if line["f"] != "probe":
             continue
         if line["type"] == "invoke":
-            round_ = rounds.setdefault(line["value"]["round"], Round(line["time"], []))
+            round_ = rounds.setdefault(line["value"]["round"], ProbeRound(line["time"], []))
             round_.asked.append(line)
             of_probe[line["index"]] = round_
         elif line["type"] == "ok" and line["index"] in of_probe:
@@ -113,7 +113,7 @@ def _group_rounds(history: list[Line]) -> list[Round]:
     return [rounds[number] for number in sorted(rounds)]
 
 
-def _unserved_second(rounds: list[Round], power_ns: int, second: int, second_ns: float) -> Evidence:
+def _unserved_second(rounds: list[ProbeRound], power_ns: int, second: int, second_ns: float) -> Evidence:
     """Return the violation for one second of the outage, citing the first probe in it."""
     where = [round_.asked[0].where for round_ in rounds if int((round_.at_ns - power_ns) / second_ns) == second]
     return Evidence(

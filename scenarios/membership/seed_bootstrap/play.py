@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.ring import Member, Standing, even_tokens
+from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from scenarios.model import Metamorphic
 
 NODES = 9
@@ -17,7 +17,7 @@ ROWS = 500
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the rows. `range` is the token range's number for the first key in each range, and None for the rest."""
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)], TOKENS)
-    placement = Placement({node: Member(1, Standing.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
+    placement = Placement({node: Member(1, MemberStatus.NORMAL, tokens=tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
     seen = set()
     rows: list[dict[str, Any]] = []

@@ -23,7 +23,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
 BACKEND = "db"
-AT_ONCE = 25
+FILL_CONCURRENCY = 25
 SERVED_ROUNDS = 8
 
 
@@ -52,7 +52,7 @@ class Prober:
                 await self._put(key)
 
         async with asyncio.TaskGroup() as filling:
-            for _ in range(AT_ONCE):
+            for _ in range(FILL_CONCURRENCY):
                 filling.create_task(write_remaining())
 
     async def _put(self, key: str) -> None:

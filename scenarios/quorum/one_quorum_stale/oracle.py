@@ -15,8 +15,8 @@ SHOP = "shop"
 CUSTOMERS = "visitors"
 COORDINATOR = "db1"
 THIRD = "db3"
-SAVED_ALONE_MIN = 40
-ASKED_MIN = 60
+ISOLATED_WRITES_MIN = 40
+READS_MIN = 60
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -32,9 +32,9 @@ def judge(records: Records, params: Params) -> Judgement:
     )
     paused_reads = [line for line in invoked.values() if _coordinator_was_paused(records, line["time"])]
     coverage = {
-        f"at least {SAVED_ALONE_MIN} carts were written while the coordinator could reach no replica": isolated_writes
-        >= SAVED_ALONE_MIN,
-        f"at least {ASKED_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= ASKED_MIN,
+        f"at least {ISOLATED_WRITES_MIN} carts were written while the coordinator could reach no replica": isolated_writes
+        >= ISOLATED_WRITES_MIN,
+        f"at least {READS_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= READS_MIN,
     }
     requests = sum(line["type"] == "invoke" for line in opens)
     finished = {"every cart was requested exactly once": requests == len(invoked) == len(records.truth()["workload"])}

@@ -23,7 +23,7 @@ BACKEND = "db"
 async def main(process: Process) -> None:
     customers = Customers(process, Store(process, BACKEND))
     await process.go()
-    await customers.come()
+    await customers.run()
 
 
 class Customers:
@@ -33,7 +33,7 @@ class Customers:
         self._nodes: list[str] = process.args["nodes"]
         self._timeout_ms: float = process.args["timeout_ms"]
 
-    async def come(self) -> None:
+    async def run(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
         start_s = loop.time()

@@ -24,7 +24,7 @@ BACKEND = "db"
 async def main(process: Process) -> None:
     shop = Shop(process, Store(process, BACKEND))
     await process.go()
-    await shop.work()
+    await shop.run()
 
 
 class Shop:
@@ -34,7 +34,7 @@ class Shop:
         self._node: str = process.args["node"]
         self._timeout_ms: float = process.args["timeout_ms"]
 
-    async def work(self) -> None:
+    async def run(self) -> None:
         args = self._process.args
         loop = asyncio.get_running_loop()
         start_s = loop.time()

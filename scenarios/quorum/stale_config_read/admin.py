@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 
 from cluster.backends.etcd.port import Refused
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
@@ -29,7 +29,7 @@ async def main(process: Process) -> None:
         while True:
             try:
                 revision = await kv.put(process.key_prefix + KEY, str(version))
-            except (Refused, Undecided):
+            except (Refused, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)
             else:
                 history.ok(index, "put", {"version": version, "revision": revision})

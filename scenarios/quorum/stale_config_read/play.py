@@ -9,7 +9,7 @@ from scenarios.model import Metamorphic
 
 SERVICES = 50
 IN_RACK_FIVE = 20
-TOLD = 10
+WITH_MIN_VERSION = 10
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -18,7 +18,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     `member` is the store member in the service's rack. `told` is its minimum version, which is set for half of the
     services in rack 5.
     """
-    services = [{"member": 5, "told": 2 if number < TOLD else 0} for number in range(IN_RACK_FIVE)]
+    services = [{"member": 5, "told": 2 if number < WITH_MIN_VERSION else 0} for number in range(IN_RACK_FIVE)]
     services += [{"member": number % 4 + 1, "told": 0} for number in range(SERVICES - IN_RACK_FIVE)]
     rng.shuffle(services)
     return [{"service": f"svc-{number:02d}", **service} for number, service in enumerate(services, 1)]

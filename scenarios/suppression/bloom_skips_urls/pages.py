@@ -10,23 +10,23 @@ from typing import Any
 HISTORY = 5_800  # pages that were crawled before the run
 NEW_ON_A_HUB = 50
 OLD_ON_A_HUB = 25
-BORROWED = 10  # links repeated from the previous hub, so that both crawlers see them
+SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawlers see them
 
 
-def address(number: int) -> str:
+def page_url(number: int) -> str:
     return f"https://site.example/{number:05}"
 
 
-def hub_address(number: int) -> str:
+def hub_url(number: int) -> str:
     """Return the URL of a hub, an index page that is never deduplicated. It is short enough for the dashboard."""
     return f"https://site.example/h{number:02}"
 
 
-def hubs(new: list[dict[str, Any]]) -> dict[str, list[str]]:
+def build_hubs(new: list[dict[str, Any]]) -> dict[str, list[str]]:
     """Map each hub to its links: old pages, some of the previous hub's pages, and its own new pages."""
     urls = [page["url"] for page in new]
     links = {}
     for number, at in enumerate(range(0, len(urls), NEW_ON_A_HUB)):
-        old = [address((number * OLD_ON_A_HUB + i) * 7 % HISTORY) for i in range(OLD_ON_A_HUB)]
-        links[hub_address(number)] = [*old, *urls[max(0, at - BORROWED) : at + NEW_ON_A_HUB]]
+        old = [page_url((number * OLD_ON_A_HUB + i) * 7 % HISTORY) for i in range(OLD_ON_A_HUB)]
+        links[hub_url(number)] = [*old, *urls[max(0, at - SHARED_LINKS) : at + NEW_ON_A_HUB]]
     return links

@@ -6,7 +6,7 @@ import random
 from typing import Any
 
 from scenarios.model import Metamorphic
-from scenarios.suppression.bloom_skips_urls.pages import HISTORY, address
+from scenarios.suppression.bloom_skips_urls.pages import HISTORY, page_url
 
 NEW = 2_000
 HIGH_VALUE = 100
@@ -15,7 +15,7 @@ HIGH_VALUE = 100
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the new pages. The choice of high-value pages is random; the URLs are fixed (see `pages.py`)."""
     high_value = set(rng.sample(range(NEW), HIGH_VALUE))
-    return [{"url": address(HISTORY + i), "high_value": i in high_value} for i in range(NEW)]
+    return [{"url": page_url(HISTORY + i), "high_value": i in high_value} for i in range(NEW)]
 
 
 METAMORPHIC = (

@@ -13,7 +13,7 @@ from scenarios.suppression.bloom_skips_urls import pages
 
 
 async def main(process: Process) -> None:
-    crawled = {pages.address(number) for number in range(pages.HISTORY)}
+    crawled = {pages.page_url(number) for number in range(pages.HISTORY)}
 
     async def claim(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         new = [url for url in args["urls"] if url not in crawled]

@@ -28,9 +28,9 @@ class Site:
 
     def __init__(self, new: list[dict[str, Any]], log: Ledger) -> None:
         self._log = log
-        self._hubs = pages.hubs(new)
+        self._hubs = pages.build_hubs(new)
         self._high_value = [page["url"] for page in new if page["high_value"]]
-        self._known = {page["url"] for page in new} | {pages.address(number) for number in range(pages.HISTORY)}
+        self._known = {page["url"] for page in new} | {pages.page_url(number) for number in range(pages.HISTORY)}
 
     async def sitemap(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"hubs": list(self._hubs), "high_value": self._high_value}

@@ -52,7 +52,7 @@ class UrlFilter:
     def load(self, count: int) -> None:
         """Preload the first `count` pages, which were crawled before this run."""
         for number in range(count):
-            self._add(pages.address(number))
+            self._add(pages.page_url(number))
         self._process.trace(
             "filter.loaded", entries=self._entries, offered=count, bits=self._seen.bits, error=self._seen.error
         )

@@ -14,8 +14,8 @@ from typing import Any
 from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
 
 CLIENT = "batch"
-LOST_ANSWERS = 6
-SHARING = 25
+LOST_RESPONSES = 6
+COLLISIONS_MIN = 25
 RETRIES = 3
 Terms = tuple[str, int, str]  # (user, cents, recipient)
 
@@ -31,16 +31,16 @@ def judge(records: Records, params: Params) -> Judgement:
     fix_checks: dict[str, bool] = {}
     coverage = {
         "six responses were dropped after the charge": len(_recipients_of_lost_responses(records, charged))
-        >= LOST_ANSWERS,
-        "those payments were retried": len(retried) >= LOST_ANSWERS,
+        >= LOST_RESPONSES,
+        "those payments were retried": len(retried) >= LOST_RESPONSES,
     }
     if params.toggles["server_idem"] == "on" and params.toggles["key_ttl_ms"] != "50":
         replayed = {intent for intent in retried if intent in confirmed and confirmed[intent]["value"].get("replayed")}
         # With the broad key, replays trigger the bug and count as coverage. Otherwise they are part of the fix.
         checks = coverage if params.toggles["key"] == "user+batch" else fix_checks
-        checks["the retries received stored results"] = len(replayed) >= LOST_ANSWERS
+        checks["the retries received stored results"] = len(replayed) >= LOST_RESPONSES
     if params.toggles["key"] == "user+batch":
-        coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= SHARING
+        coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= COLLISIONS_MIN
     violations = _violations(intents, charged, outcomes)
     missing = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
     metrics = {

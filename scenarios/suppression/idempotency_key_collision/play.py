@@ -11,7 +11,7 @@ USERS = 20
 WITH_TWO_FLATS = 5
 RENT_CENTS = 900_00
 UTILITIES_CENTS = 60_00
-LOST_ANSWERS = 6
+LOST_RESPONSES = 6
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -63,7 +63,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"server_idem": "off"},
         expect="FAIL",
-        min_v=LOST_ANSWERS,
+        min_v=LOST_RESPONSES,
         why="no payment is lost, but every retried payment is made twice",
     ),
     Metamorphic(
@@ -71,7 +71,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"key_ttl_ms": "50"},
         expect="FAIL",
-        min_v=LOST_ANSWERS,
+        min_v=LOST_RESPONSES,
         why="the retry arrives after 700 ms, when its key has already expired",
     ),
 )

@@ -22,7 +22,7 @@ async def main(process: Process) -> None:
         event = f"{process.rng.getrandbits(64):016x}"
         entry = outbox.place(args["order"], args["body"], event)
         if entry.row:
-            await entry.tell(ledger)
+            await entry.append_to(ledger)
         return OK, {"event": entry.line["event"]}
 
     await serve(process.socket_of(process.name), {"place": place}, process.tasks)

@@ -44,7 +44,7 @@ class Outbox:
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.opened(process, self._db)
+        return await telling.open_ledger(process, self._db)
 
     def place(self, order: str, body: dict[str, Any], event: str) -> Entry:
         """Store an order and its event. Return a "placed" entry, or a "known" entry with the existing event."""
@@ -52,7 +52,7 @@ class Outbox:
         with transaction(self._db):
             if self._db.execute("INSERT OR IGNORE INTO orders VALUES (?, ?, ?)", (order, text, event)).rowcount:
                 self._db.execute("INSERT INTO outbox (event, body, published) VALUES (?, ?, 0)", (event, text))
-                return telling.enter(self._db, "placed", {"order": order, "event": event, **body})
+                return telling.insert_entry(self._db, "placed", {"order": order, "event": event, **body})
             existing_event = self._db.execute("SELECT event FROM orders WHERE id = ?", (order,)).fetchone()[0]
             return Entry("known", {"order": order, "event": existing_event})
 

@@ -9,13 +9,13 @@ from scenarios.model import Metamorphic
 
 ORDERS = 50
 BATCH = 5
-EQUAL = {12: 40, 23: 47}  # index -> index of a later order with an identical payload
+REPEAT_ORDERS = {12: 40, 23: 47}  # index -> index of a later order with an identical payload
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return one-unit orders from distinct customers, except for the repeat purchases in `REPEAT_ORDERS`."""
     customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDERS)]
-    for first, again in EQUAL.items():
+    for first, again in REPEAT_ORDERS.items():
         customers[again] = customers[first]
     return [
         {"id": f"order-{1_001 + i}", "customer": customer, "sku": "sku-7", "units": 1}
@@ -64,7 +64,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"dedup_by": "payload"},
         expect="FAIL",
-        min_v=len(EQUAL),
+        min_v=len(REPEAT_ORDERS),
         why="two legitimate orders can have identical payloads; the second of each pair is wrongly dropped",
     ),
     Metamorphic(

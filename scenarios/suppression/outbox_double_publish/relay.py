@@ -29,7 +29,7 @@ async def main(process: Process) -> None:
         relay = Relay(process, outbox, bus)
         await process.go()
         while rows := outbox.pending(args["batch"]):
-            await relay.pass_on(rows)
+            await relay.relay_batch(rows)
             await asyncio.sleep(args["poll_ms"] / 1_000)
         # An end-of-stream marker lets the consumer exit.
         await bus.publish(TOPIC, {"over": True})
@@ -44,7 +44,7 @@ class Relay:
         self._bus = bus
         self._steps = [self._publish, self._mark] if process.args["mark"] == "after" else [self._mark, self._publish]
 
-    async def pass_on(self, rows: list[Row]) -> None:
+    async def relay_batch(self, rows: list[Row]) -> None:
         first, second = self._steps
         await first(rows)
         await self._process.failpoint("outbox.between_publish_and_mark", events=[row.event for row in rows])

@@ -60,7 +60,7 @@ async def _handle_delivery(process: Process, stock: Stock, ledger: Ledger, deliv
     await asyncio.sleep(process.args["pick_ms"] / 1_000)
     dedup = process.toggle("consumer_dedup") == "on"
     entry = stock.take(event, delivery.body["order"], delivery.id, dedup=dedup)
-    await entry.tell(ledger)
+    await entry.append_to(ledger)
     await process.failpoint("inv.after_apply_before_ack", of=event)
 
 
@@ -75,7 +75,7 @@ class Stock:
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.opened(process, self._db)
+        return await telling.open_ledger(process, self._db)
 
     def take(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
         """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
@@ -87,7 +87,7 @@ class Stock:
                 return Entry("dropped", line)
             self._db.execute("UPDATE stock SET units = units - 1")
             left = self._db.execute("SELECT units FROM stock").fetchone()[0]
-            return telling.enter(self._db, "decremented", {**line, "stock": left})
+            return telling.insert_entry(self._db, "decremented", {**line, "stock": left})
 
     def _record_key(self, key: str) -> bool:
         """Record a key and return whether it was new. Call this inside the transaction."""

@@ -14,7 +14,7 @@ from cluster.check.once import exactly_once, repeats
 from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records, asked
 
 CLIENT = "checkout"
-EATEN = 10
+LOST_RESPONSES = 10
 OVERLAPPING = 5
 
 
@@ -28,7 +28,7 @@ def judge(records: Records, params: Params) -> Judgement:
     fix_checks: dict[str, bool] = {}
     coverage = _coverage(records, params, ledger, history)
     if _has_full_fix(params):
-        fix_checks["15 responses were replays of stored results"] = len(replayed) >= EATEN + OVERLAPPING
+        fix_checks["15 responses were replays of stored results"] = len(replayed) >= LOST_RESPONSES + OVERLAPPING
     metrics = {
         "payments": len(payments),
         "charges": len(charged),
@@ -46,7 +46,8 @@ def _coverage(records: Records, params: Params, ledger: list[Line], history: lis
     if params.toggles["crash"] != "off":  # the crash preempts some of the dropped and delayed responses
         return {"payd crashed after a charge, before responding": bool(records.stranded("payd", CLIENT, "charged"))}
     coverage = {
-        "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged)) >= EATEN,
+        "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged))
+        >= LOST_RESPONSES,
         "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
         >= OVERLAPPING,
     }

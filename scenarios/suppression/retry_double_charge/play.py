@@ -8,7 +8,7 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 PAYMENTS = 40
-EATEN = 10
+LOST_RESPONSES = 10
 OVERLAPPING = 5
 
 
@@ -22,14 +22,14 @@ METAMORPHIC = (
         name="client key without server deduplication",
         overrides={"client_key": "per_payment"},
         expect="FAIL",
-        min_v=EATEN + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING,
         why="a key has no effect unless the server checks it",
     ),
     Metamorphic(
         name="server deduplication without a client key",
         overrides={"server_idem": "on", "store": "same_txn", "concurrent": "lock"},
         expect="FAIL",
-        min_v=EATEN + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING,
         why="without a key, the server treats two attempts as two payments",
     ),
     Metamorphic(
@@ -37,7 +37,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"client_key": "per_attempt"},
         expect="FAIL",
-        min_v=EATEN + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING,
         why="the key must be generated once per payment, before the first attempt",
     ),
     Metamorphic(
@@ -67,7 +67,7 @@ METAMORPHIC = (
         name="no retries",
         overrides={"retries": "0"},
         expect="FAIL",
-        min_v=EATEN + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING,
         why="no customer is charged twice, but the outcome of 15 payments is unknown",
     ),
     Metamorphic(

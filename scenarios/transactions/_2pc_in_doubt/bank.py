@@ -23,7 +23,7 @@ from typing import Any
 from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
-from scenarios.transactions._2pc_in_doubt.bankbook import Bankbook, Entry, Outcome, Prepared
+from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Entry, Outcome, Prepared
 
 NO = 409  # a no vote, or a conflict with an earlier outcome
 BUSY = 423  # the account is locked
@@ -34,11 +34,11 @@ Reply = tuple[int, dict[str, Any]]
 async def main(process: Process) -> None:
     args = process.args
     accounts = {account_name(process.name, number): args["cents"] for number in range(1, args["accounts"] + 1)}
-    book = Bankbook(str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table")
+    book = BankDatabase(str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table")
     bank = Bank(book, Ledger.open(process.ledger_path, process.tasks), args["lock_wait_ms"] / 1_000)
     await bank.catch_up()
     if args["heuristic"] == "abort":
-        process.tasks.create_task(bank.give_up(args["heuristic_ms"] / 1_000))
+        process.tasks.create_task(bank.abort_heuristically(args["heuristic_ms"] / 1_000))
     methods = {name: getattr(bank, name) for name in ("prepare", "resolve", "in_doubt", "move", "step")}
     await serve(process.socket_of(process.name), methods, process.tasks)
     await process.for_ever()
@@ -57,7 +57,7 @@ def bank_of(account: str) -> str:
 class Bank:
     """The bank's RPC handlers (the methods that take `args`) and its lock waits."""
 
-    def __init__(self, book: Bankbook, ledger: Ledger, lock_wait_s: float) -> None:
+    def __init__(self, book: BankDatabase, ledger: Ledger, lock_wait_s: float) -> None:
         self._book = book
         self._ledger = ledger
         self._lock_wait_s = lock_wait_s
@@ -94,7 +94,7 @@ class Bank:
         """Transfer money between two accounts of this bank."""
         holder = await self._wait_until_unlocked(args["source"], args["target"])
         if holder:
-            await self._publish(self._book.gave_up(args["txn"], args["source"], holder))
+            await self._publish(self._book.log_lock_timeout(args["txn"], args["source"], holder))
             return BUSY, {"holder": holder}
         entry = self._book.move(args["txn"], args["source"], args["target"], args["cents"])
         await self._publish(entry)
@@ -108,7 +108,7 @@ class Bank:
             await self._publish(entry)
         return (OK if self._book.taken(part.id, args["step"]) else NO), {}
 
-    async def give_up(self, after_s: float) -> None:
+    async def abort_heuristically(self, after_s: float) -> None:
         """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""
         since: dict[str, float] = {}
         while True:

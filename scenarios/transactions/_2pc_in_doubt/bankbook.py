@@ -16,7 +16,7 @@ import msgspec
 from scenarios.kit.database import open_db, transaction
 from scenarios.lines import now_ns
 
-EVERYTHING = "*"  # the lock name for table-level locking
+TABLE_LOCK = "*"  # the lock name for table-level locking
 Outcome = Literal["commit", "abort"]
 _KINDS: dict[Outcome, str] = {"commit": "committed", "abort": "aborted"}
 _SCHEMA = """
@@ -45,7 +45,7 @@ class Prepared(msgspec.Struct, frozen=True):
     cents: int
 
 
-class Bankbook:
+class BankDatabase:
     """The database of one bank.
 
     `accounts` gives the initial balances in cents for a new database. With `one_lock`, a transfer locks the whole bank
@@ -138,7 +138,7 @@ class Bankbook:
         row = self._db.execute("SELECT done FROM steps WHERE id = ? AND step = ?", (txn, step)).fetchone()
         return bool(row[0]) if row else None
 
-    def gave_up(self, txn: str, account: str, holder: str) -> Entry:
+    def log_lock_timeout(self, txn: str, account: str, holder: str) -> Entry:
         """Log that a request timed out waiting for the lock held by `holder`."""
         with transaction(self._db):
             return self._log("blocked", txn=txn, account=account, holder=holder)
@@ -180,7 +180,7 @@ class Bankbook:
         return Prepared(*self._db.execute("SELECT id, account, cents FROM transfers WHERE id = ?", (txn,)).fetchone())
 
     def _lock_name(self, account: str) -> str:
-        return EVERYTHING if self._one_lock else account
+        return TABLE_LOCK if self._one_lock else account
 
     def _log(self, kind: str, **fields: Any) -> Entry:
         entry = Entry(kind, {**fields, "at_ns": now_ns()})

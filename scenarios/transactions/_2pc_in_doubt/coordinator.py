@@ -27,10 +27,10 @@ from cluster.backends.etcd.port import Kv
 from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
-from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisions, ReplicatedDecisions
-from scenarios.transactions._2pc_in_doubt.leadership import Alone, Leadership, LeaseLeadership
+from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisionLog, ReplicatedDecisionLog
+from scenarios.transactions._2pc_in_doubt.leadership import Leadership, LeaseLeadership, SoleLeadership
 from scenarios.transactions._2pc_in_doubt.transfer_saga import LocalSagaLog, ReplicatedSagaLog, TransferSaga
-from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhase
+from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhaseCommit
 
 ABORTED = 409
 NOT_LEADER = 421
@@ -43,15 +43,15 @@ async def main(process: Process) -> None:
     banks = {bank: Caller(process.socket_of(bank)) for bank in args["banks"]}
     transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)
     coordinator = Coordinator(transfers, _leadership(process, kv))
-    process.tasks.create_task(coordinator.sweep_for_ever(args["sweep_ms"] / 1_000))
+    process.tasks.create_task(coordinator.sweep_forever(args["sweep_ms"] / 1_000))
     await serve(process.socket_of(process.name), {"transfer": coordinator.transfer}, process.tasks)
     await process.for_ever()
 
 
-def _build_two_phase(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TwoPhase:
+def _build_two_phase(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TwoPhaseCommit:
     if kv is not None and process.args["coord_log"] == "replicated":
-        return TwoPhase(process, ReplicatedDecisions(kv, process.key_prefix), banks)
-    return TwoPhase(process, LocalDecisions(process.work / f"{process.name}.decisions"), banks)
+        return TwoPhaseCommit(process, ReplicatedDecisionLog(kv, process.key_prefix), banks)
+    return TwoPhaseCommit(process, LocalDecisionLog(process.work / f"{process.name}.decisions"), banks)
 
 
 def _build_saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> TransferSaga:
@@ -62,7 +62,7 @@ def _build_saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> Tr
 
 def _leadership(process: Process, kv: Kv | None) -> Leadership:
     if kv is None or process.args["coordinator"] == "single":
-        return Alone()
+        return SoleLeadership()
     leadership = LeaseLeadership(
         kv, f"{process.key_prefix}leader", process.args["lease_ms"], lambda: process.trace("coord.leads")
     )
@@ -73,7 +73,7 @@ def _leadership(process: Process, kv: Kv | None) -> Leadership:
 class Coordinator:
     """The coordinator's RPC handler and recovery loop."""
 
-    def __init__(self, transfers: TwoPhase | TransferSaga, leadership: Leadership) -> None:
+    def __init__(self, transfers: TwoPhaseCommit | TransferSaga, leadership: Leadership) -> None:
         self._transfers = transfers
         self._leadership = leadership
 
@@ -83,7 +83,7 @@ class Coordinator:
             return NOT_LEADER, {}
         return (OK if await self._transfers.transfer(args["txn"], args["parts"]) else ABORTED), {}
 
-    async def sweep_for_ever(self, every_s: float) -> None:
+    async def sweep_forever(self, every_s: float) -> None:
         while True:
             if self._leadership.held:
                 await self._transfers.sweep()

@@ -17,19 +17,19 @@ from typing import Protocol
 import msgspec
 
 from cluster.backends.etcd.port import Compare, Kv, Put, Refused
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.lines import LineFile
 from scenarios.transactions._2pc_in_doubt.bankbook import Outcome
 
 _RETRY_S = 0.05
 
 
-class Decisions(Protocol):
+class DecisionLog(Protocol):
     async def decide(self, txn: str, wanted: Outcome) -> Outcome:
         """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
 
 
-class LocalDecisions:
+class LocalDecisionLog:
     """A file with one decision per line. An incomplete last line was never acknowledged and is truncated."""
 
     def __init__(self, path: Path) -> None:
@@ -49,7 +49,7 @@ class LocalDecisions:
         return self._known[txn]
 
 
-class ReplicatedDecisions:
+class ReplicatedDecisionLog:
     """One key per transfer, created only if absent, so competing coordinators agree on the first decision."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
@@ -66,6 +66,6 @@ class ReplicatedDecisions:
                 entry = await self._kv.get(key)
                 assert entry is not None
                 return "commit" if entry.value == "commit" else "abort"
-            except (Refused, Undecided):
+            except (Refused, OutcomeUnknown):
                 # Retrying is safe: if the earlier write succeeded, the retry reads it back.
                 await asyncio.sleep(_RETRY_S)

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from cluster.backends.etcd.port import Compare, Kv, Put, Refused
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.lines import now_ns
 
 
@@ -27,7 +27,7 @@ class Leadership(Protocol):
     def held(self) -> bool: ...
 
 
-class Alone:
+class SoleLeadership:
     """The leadership of a single coordinator, which always leads."""
 
     held = True
@@ -56,10 +56,10 @@ class LeaseLeadership:
 
     async def contend(self) -> None:
         while True:
-            await self.turn()
+            await self.try_acquire_or_renew()
             await asyncio.sleep(self._lease_ns / 8e9)
 
-    async def turn(self) -> None:
+    async def try_acquire_or_renew(self) -> None:
         """Read the lease once, and renew it or take it over if it is free or expired."""
         start_ns = self._clock_ns()
         try:
@@ -73,7 +73,7 @@ class LeaseLeadership:
                 await self._renew_claim(revision, start_ns)
             elif not ours:
                 self._renewed_ns = None
-        except (Refused, Undecided):
+        except (Refused, OutcomeUnknown):
             return  # leadership lapses on its own if renewals keep failing
 
     async def _renew_claim(self, revision: int, start_ns: int) -> None:

@@ -23,8 +23,8 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
 LIMIT_MS = 2_000
-WANTED = {"one_in_doubt": 1}
-WANTED_ELSE = 5
+OPEN_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
+OPEN_MIN = 5
 _CHANGES = ("committed", "stepped")
 
 
@@ -51,7 +51,7 @@ class _Part:
         return sum(line["cents"] for line in (*ends, *self.steps))
 
 
-Book = dict[str, _Part]
+PartsByTransfer = dict[str, _Part]
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -70,7 +70,7 @@ def judge(records: Records, params: Params) -> Judgement:
         *_unrequested_changes(lines, requests),
     )
     died, restarted = _crash_and_restart_times(records)
-    required_open = WANTED.get(params.toggles["kill_point"], WANTED_ELSE)
+    required_open = OPEN_MIN_BY_KILL_POINT.get(params.toggles["kill_point"], OPEN_MIN)
     coverage = {
         f"{required_open} or more transfers were open at the coordinator crash": len(_open_at(books, died))
         >= required_open,
@@ -90,8 +90,8 @@ def judge(records: Records, params: Params) -> Judgement:
     return Judgement(violations, coverage, _metrics(books, lines, outcomes), finished=finished)
 
 
-def _parts_by_transfer(ledger: Iterable[Line]) -> Book:
-    book: Book = {}
+def _parts_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
+    book: PartsByTransfer = {}
     for line in ledger:
         if line["kind"] in ("prepared", "committed", "aborted", "refused", "stepped"):
             book.setdefault(line["txn"], _Part()).add(line)
@@ -112,7 +112,7 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
     return died, restarted
 
 
-def _open_at(books: dict[str, Book], moment_ns: int | None) -> set[str]:
+def _open_at(books: dict[str, PartsByTransfer], moment_ns: int | None) -> set[str]:
     """Return the transfers that were prepared at both banks, or had begun as a saga, but were not finished at both."""
 
     def before(line: Line | None) -> bool:
@@ -131,7 +131,7 @@ def _open_at(books: dict[str, Book], moment_ns: int | None) -> set[str]:
 # Violations
 
 
-def _in_doubt(books: dict[str, Book], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
+def _in_doubt(books: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
     """Yield one violation per transfer that stayed prepared too long, listing each affected bank."""
     waited: dict[str, list[tuple[str, _Part]]] = {}
     for bank, book in books.items():
@@ -160,7 +160,7 @@ def _wait_ns(part: _Part) -> int:
     return int(part.end["at_ns"] - part.prepared["at_ns"]) if part.end is not None else 0
 
 
-def _torn_transfers(books: dict[str, Book]) -> Iterator[Evidence]:
+def _torn_transfers(books: dict[str, PartsByTransfer]) -> Iterator[Evidence]:
     source, target = (books[bank] for bank in BANKS)
     for txn in source:
         ends = [part.end for part in (source[txn], target.get(txn, _Part())) if part.end is not None]
@@ -211,7 +211,7 @@ def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
 
 
 def _misreported_outcomes(
-    books: dict[str, Book], lines: list[Line], outcomes: list[Line], cutoff_ns: float
+    books: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line], cutoff_ns: float
 ) -> Iterator[Evidence]:
     """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
     open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > cutoff_ns}
@@ -263,7 +263,7 @@ def _where(lines: Iterable[Line | None]) -> tuple[str, ...]:
     return tuple(line.where for line in lines if line is not None)
 
 
-def _metrics(books: dict[str, Book], lines: list[Line], outcomes: list[Line]) -> dict[str, int | float]:
+def _metrics(books: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line]) -> dict[str, int | float]:
     waits = [_wait_ns(part) for book in books.values() for part in book.values() if part.prepared is not None]
     kinds = Counter(line["kind"] for line in lines)
     return {

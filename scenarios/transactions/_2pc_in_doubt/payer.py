@@ -16,7 +16,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import OK, Answer, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bank import bank_of
 from scenarios.transactions._2pc_in_doubt.coordinator import NOT_LEADER
@@ -53,7 +53,7 @@ class Payer:
         index = history.invoke(f, transfer)
         try:
             response = await (self._move(transfer) if is_local else self._transfer(transfer))
-        except Undecided as error:
+        except OutcomeUnknown as error:
             history.info(index, f, str(error))
             return
         if response is not None and response.status == OK:

@@ -20,7 +20,7 @@ from typing import Any, Protocol
 import msgspec
 
 from cluster.backends.etcd.port import Kv, Refused
-from scenarios.kit.calls import OK, Caller, Undecided
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown
 from scenarios.kit.process import Process
 from scenarios.lines import LineFile
 
@@ -77,7 +77,7 @@ class ReplicatedSagaLog:
         while True:
             try:
                 await self._kv.put(self._prefix + txn, msgspec.json.encode(parts).decode())
-            except (Refused, Undecided):
+            except (Refused, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)  # the write is idempotent
             else:
                 return
@@ -86,7 +86,7 @@ class ReplicatedSagaLog:
         while True:
             try:
                 await self._kv.delete(self._prefix + txn)
-            except (Refused, Undecided):
+            except (Refused, OutcomeUnknown):
                 await asyncio.sleep(_RETRY_S)
             else:
                 return

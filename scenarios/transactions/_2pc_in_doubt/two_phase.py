@@ -15,16 +15,16 @@ import asyncio
 from collections.abc import Mapping
 from typing import Any
 
-from scenarios.kit.calls import OK, Caller, Undecided, Unreached
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bankbook import Outcome
-from scenarios.transactions._2pc_in_doubt.decisions import Decisions
+from scenarios.transactions._2pc_in_doubt.decisions import DecisionLog
 
 
-class TwoPhase:
+class TwoPhaseCommit:
     """The coordinator side of two-phase commit. Decisions are sent to `banks` in the mapping's order."""
 
-    def __init__(self, process: Process, decisions: Decisions, banks: Mapping[str, Caller]) -> None:
+    def __init__(self, process: Process, decisions: DecisionLog, banks: Mapping[str, Caller]) -> None:
         self._process = process
         self._decisions = decisions
         self._banks = banks
@@ -58,7 +58,7 @@ class TwoPhase:
         """Request a bank's vote. A missing response counts as no, although the bank may have prepared."""
         try:
             return (await self._banks[bank].call("prepare", txn=txn, **part)).status == OK
-        except (Unreached, Undecided):
+        except (Unreached, OutcomeUnknown):
             return False
 
     async def _send_decision(self, txn: str, decision: Outcome) -> None:

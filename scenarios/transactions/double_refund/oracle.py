@@ -10,8 +10,8 @@ from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records,
 
 SERVICE = "refundd"
 CLIENT = "sagad"
-DEATHS = 3
-SILENCES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
+CRASHES = 3
+RETRIES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry` setting
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -19,11 +19,11 @@ def judge(records: Records, params: Params) -> Judgement:
     ledger = records.ledger(SERVICE)
     history = records.history(CLIENT)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
-    outcomes = asked(expected, history, SILENCES[params.toggles["retry"]])
+    outcomes = asked(expected, history, RETRIES[params.toggles["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]
     stranded = {_refund_id(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
     fix_checks: dict[str, bool] = {}
-    coverage = {"refundd crashed three times between commit and response": len(stranded) >= DEATHS}
+    coverage = {"refundd crashed three times between commit and response": len(stranded) >= CRASHES}
     full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
     if full_fix.items() <= params.toggles.items():
         again = {_refund_id(line) for line in replayed}

@@ -10,7 +10,7 @@ from scenarios.model import Metamorphic
 ORDERS = 20
 GOODS_CENTS = 50_00
 SHIPPING_CENTS = 5_00
-DEATHS = 3
+CRASHES = 3
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -30,7 +30,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"store": "memory"},
         expect="FAIL",
-        min_v=DEATHS,
+        min_v=CRASHES,
         why="the crash that loses the response also loses the stored result",
     ),
     Metamorphic(
@@ -38,7 +38,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"store": "separate"},
         expect="FAIL",
-        min_v=DEATHS,
+        min_v=CRASHES,
         why="the crash falls between the two transactions, so the refund is committed but its key is not",
     ),
     Metamorphic(
@@ -54,21 +54,21 @@ METAMORPHIC = (
         base="canonical",
         overrides={"key": "per_attempt"},
         expect="FAIL",
-        min_v=DEATHS,
+        min_v=CRASHES,
         why="the server sees a different key and treats the retry as a new request",
     ),
     Metamorphic(
         name="key ignored by the server",
         overrides={"key": "saga+step+kind", "store": "same_txn"},
         expect="FAIL",
-        min_v=DEATHS,
+        min_v=CRASHES,
         why="a client's key has no effect unless the server deduplicates requests",
     ),
     Metamorphic(
         name="no retries",
         overrides={"retry": "off"},
         expect="FAIL",
-        min_v=DEATHS,
+        min_v=CRASHES,
         why="no refund is duplicated, but three have an unknown outcome",
     ),
     Metamorphic(

@@ -39,7 +39,7 @@ class Bookings:
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.opened(process, self._db)
+        return await telling.open_ledger(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
         """Book a place. Return the ledger entry and whether the booking has a place."""
@@ -62,7 +62,9 @@ class Bookings:
             )
             if not rows:
                 return Entry("repeated", {"booking": booking})
-            return telling.enter(self._db, "cancelled", {"booking": booking, "places": [place for (place,) in rows]})
+            return telling.insert_entry(
+                self._db, "cancelled", {"booking": booking, "places": [place for (place,) in rows]}
+            )
 
     def taken(self) -> int:
         return self._count("booked")
@@ -75,7 +77,7 @@ class Bookings:
 
     def _insert(self, booking: str, state: str, place: int | None) -> Entry:
         self._db.execute("INSERT INTO bookings (booking, state, place) VALUES (?, ?, ?)", (booking, state, place))
-        return telling.enter(self._db, state, {"booking": booking, "place": place})
+        return telling.insert_entry(self._db, state, {"booking": booking, "place": place})
 
     def _state(self, booking: str) -> str | None:
         row = self._db.execute(

@@ -24,7 +24,9 @@ async def main(process: Process) -> None:
     await serve(process.socket_of(process.name), methods, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.REQUESTED, lambda booking: flight.hear(bus, booking))
+            await journey.listen(
+                process, bus, journey.REQUESTED, lambda booking: flight.on_booking_requested(bus, booking)
+            )
         await process.for_ever()
 
 
@@ -35,18 +37,18 @@ class Flight:
         self._ledger = ledger
         self._payd = payd
 
-    async def hear(self, bus: Bus, booking: dict[str, Any]) -> None:
+    async def on_booking_requested(self, bus: Bus, booking: dict[str, Any]) -> None:
         await self.book(booking)
         await bus.publish(journey.FLIGHT_BOOKED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        await journey.move_money(self._process, self._payd, "charge", booking)
-        entry, _ = self._bookings.book(booking["id"], once=journey.once(self._process))
-        await entry.tell(self._ledger)
+        await journey.call_payd(self._process, self._payd, "charge", booking)
+        entry, _ = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
+        await entry.append_to(self._ledger)
         return OK, {}
 
     async def cancel(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        await self._bookings.cancel(booking["id"]).tell(self._ledger)
+        await self._bookings.cancel(booking["id"]).append_to(self._ledger)
         return OK, {}
 
     async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

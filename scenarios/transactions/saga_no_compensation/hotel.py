@@ -25,7 +25,9 @@ async def main(process: Process) -> None:
     await serve(process.socket_of(process.name), {"book": hotel.book, "status": hotel.status}, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.FLIGHT_BOOKED, lambda booking: hotel.hear(bus, booking))
+            await journey.listen(
+                process, bus, journey.FLIGHT_BOOKED, lambda booking: hotel.on_flight_booked(bus, booking)
+            )
         await process.for_ever()
 
 
@@ -35,14 +37,14 @@ class Hotel:
         self._bookings = bookings
         self._ledger = ledger
 
-    async def hear(self, bus: Bus, booking: dict[str, Any]) -> None:
+    async def on_flight_booked(self, bus: Bus, booking: dict[str, Any]) -> None:
         status, _ = await self.book(booking)
         if status == journey.FULL:
             await bus.publish(journey.ROOM_REFUSED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        entry, has_room = self._bookings.book(booking["id"], once=journey.once(self._process))
-        await entry.tell(self._ledger)
+        entry, has_room = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
+        await entry.append_to(self._ledger)
         return (OK if has_room else journey.FULL), {}
 
     async def status(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

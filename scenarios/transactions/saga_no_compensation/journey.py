@@ -33,7 +33,7 @@ def is_choreography(process: Process) -> bool:
     return process.toggle("style") == "choreography"
 
 
-def once(process: Process) -> bool:
+def has_idempotent_steps(process: Process) -> bool:
     """Return whether repeated steps are deduplicated."""
     return process.toggle("idempotent_steps") == "on"
 
@@ -48,7 +48,7 @@ async def listen(process: Process, bus: Bus, topic: str, handle: Callable[[dict[
         await bus.ack(delivery)
 
 
-async def move_money(process: Process, payd: Caller, method: str, booking: dict[str, Any]) -> None:
+async def call_payd(process: Process, payd: Caller, method: str, booking: dict[str, Any]) -> None:
     """Charge or refund a booking, retrying until payd responds. The idempotency key is the same on every retry."""
     value = {"order": booking["id"], "cents": booking["cents"], "key": f"{booking['id']}/{method}"}
     index = process.history.invoke(method, value)

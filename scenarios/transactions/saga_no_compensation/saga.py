@@ -15,7 +15,7 @@ from typing import Any, Literal
 import msgspec
 
 Phase = Literal["forward", "undoing", "done", "undone", "stuck"]
-OVER: tuple[Phase, ...] = ("done", "undone", "stuck")
+FINAL_PHASES: tuple[Phase, ...] = ("done", "undone", "stuck")
 
 
 class Step(msgspec.Struct, frozen=True):
@@ -45,7 +45,7 @@ def next_action(plan: Plan, saga: Saga) -> str | None:
     return plan[saga.at - 1].undo if saga.phase == "undoing" else None
 
 
-def went_well(plan: Plan, saga: Saga) -> Saga:
+def confirm_action(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step or compensation is confirmed."""
     if saga.phase == "forward":
         at = saga.at + 1
@@ -54,13 +54,13 @@ def went_well(plan: Plan, saga: Saga) -> Saga:
     return _next_compensation(plan, saga, saga.at - 1)
 
 
-def was_refused(plan: Plan, saga: Saga) -> Saga:
+def reject_step(plan: Plan, saga: Saga) -> Saga:
     """Return the state after the current step is rejected without effect."""
     assert saga.phase == "forward", "a compensation cannot be rejected"
     return _next_compensation(plan, saga, saga.at)
 
 
-def given_up(saga: Saga) -> Saga:
+def abandon(saga: Saga) -> Saga:
     """Return the state after the orchestrator stops retrying a compensation."""
     return _transition(saga, saga.at, "stuck")
 

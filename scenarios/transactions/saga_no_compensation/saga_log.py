@@ -12,13 +12,13 @@ import asyncio
 import msgspec
 
 from cluster.backends.etcd.port import Compare, Kv, Put, Refused
-from cluster.core.errors import FaultlineError, Undecided
-from scenarios.transactions.saga_no_compensation.saga import OVER, Saga
+from cluster.core.errors import FaultlineError, OutcomeUnknown
+from scenarios.transactions.saga_no_compensation.saga import FINAL_PHASES, Saga
 
 _RETRY_S = 0.05
 
 
-class Overtaken(FaultlineError):
+class SagaConflict(FaultlineError):
     """Another orchestrator has already advanced this saga."""
 
 
@@ -34,7 +34,7 @@ class SagaLog:
         assert saga.version == 0
         try:
             await self.write(saga)
-        except Overtaken:
+        except SagaConflict:
             return False
         return True
 
@@ -51,10 +51,10 @@ class SagaLog:
                 stored = await self._kv.get(key)
                 if may_be_ours and stored is not None and stored.value == text:
                     return  # an earlier attempt succeeded, but its response was lost
-                raise Overtaken(f"saga {saga.id} was updated by another writer (expected version {saga.version})")
+                raise SagaConflict(f"saga {saga.id} was updated by another writer (expected version {saga.version})")
             except Refused:
                 pass  # the write had no effect, so retry
-            except Undecided:
+            except OutcomeUnknown:
                 may_be_ours = True
             await asyncio.sleep(_RETRY_S)
 
@@ -67,4 +67,4 @@ class SagaLog:
                 await asyncio.sleep(_RETRY_S)
             else:
                 sagas = (msgspec.json.decode(item.value, type=Saga) for item in stored)
-                return [saga for saga in sagas if saga.phase not in OVER]
+                return [saga for saga in sagas if saga.phase not in FINAL_PHASES]

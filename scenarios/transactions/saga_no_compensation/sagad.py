@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from scenarios.kit.calls import Caller, Undecided, Unreached
+from scenarios.kit.calls import Caller, OutcomeUnknown, Unreached
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
@@ -22,12 +22,12 @@ from scenarios.transactions.saga_no_compensation.saga import (
     Plan,
     Saga,
     Step,
-    given_up,
+    abandon,
+    confirm_action,
     next_action,
-    was_refused,
-    went_well,
+    reject_step,
 )
-from scenarios.transactions.saga_no_compensation.saga_log import Overtaken, SagaLog
+from scenarios.transactions.saga_no_compensation.saga_log import SagaConflict, SagaLog
 
 _CALLS = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo_flight": ("comp", "undo")}
 
@@ -40,7 +40,7 @@ async def main(process: Process) -> None:
             )
         log = SagaLog(await open_kv(process, "kv"), process.key_prefix)
         orchestrator = Orchestrator(process, log)
-        await orchestrator.go_on()
+        await orchestrator.resume_unfinished()
         await journey.listen(process, bus, journey.REQUESTED, orchestrator.begin)
 
 
@@ -62,7 +62,7 @@ class Orchestrator:
         if await self._log.begin(saga):
             self._process.tasks.create_task(self._drive(saga))
 
-    async def go_on(self) -> None:
+    async def resume_unfinished(self) -> None:
         for saga in await self._log.unfinished():
             self._process.trace("saga.resumed", booking=saga.id, phase=saga.phase)
             self._process.tasks.create_task(self._drive(saga))
@@ -75,7 +75,7 @@ class Orchestrator:
                 if saga.phase == "forward" and after.phase in ("undoing", "undone"):
                     await _wait_at_failure_point(self._process, saga.id)
                 saga = after
-        except Overtaken:
+        except SagaConflict:
             self._process.trace("saga.overtaken", booking=saga.id)
         else:
             self._process.trace(f"saga.{saga.phase}", booking=saga.id)
@@ -88,10 +88,12 @@ class Orchestrator:
     async def _perform(self, saga: Saga, action: str) -> Saga:
         name, method = _CALLS[action]
         if saga.phase == "undoing":
-            return went_well(self._plan(saga), saga) if await self._compensate(saga, name, method) else given_up(saga)
+            return (
+                confirm_action(self._plan(saga), saga) if await self._compensate(saga, name, method) else abandon(saga)
+            )
         response = await self._services[name].call_until_answered(method, **saga.args)
         plan = self._plan(saga)  # read after the call, since compensation may have been enabled meanwhile
-        return was_refused(plan, saga) if response.status == journey.FULL else went_well(plan, saga)
+        return reject_step(plan, saga) if response.status == journey.FULL else confirm_action(plan, saga)
 
     async def _compensate(self, saga: Saga, name: str, method: str) -> bool:
         """Request a compensation and return whether it was confirmed."""
@@ -101,7 +103,7 @@ class Orchestrator:
             self._process.trace("saga.compensating", booking=saga.id, tries=tries)
             try:
                 await self._services[name].call(method, within_ms=self._process.args["patience_ms"], **saga.args)
-            except (Unreached, Undecided):
+            except (Unreached, OutcomeUnknown):
                 if self._process.toggle("retry_until_confirmed") == "off":
                     return False
                 await asyncio.sleep(self._process.args["retry_ms"] / 1_000)

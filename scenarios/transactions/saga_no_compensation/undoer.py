@@ -14,28 +14,28 @@ from scenarios.transactions.saga_no_compensation import journey
 
 
 async def main(process: Process) -> None:
-    undoer = Undoer(process, Caller(process.socket_of("payd")), Caller(process.socket_of("flight")))
+    undoer = Compensator(process, Caller(process.socket_of("payd")), Caller(process.socket_of("flight")))
     await serve(process.socket_of(process.name), {"undo": undoer.undo}, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.ROOM_REFUSED, undoer.hear)
+            await journey.listen(process, bus, journey.ROOM_REFUSED, undoer.on_room_refused)
         await process.for_ever()
 
 
-class Undoer:
+class Compensator:
     def __init__(self, process: Process, payd: Caller, flight: Caller) -> None:
         self._process = process
         self._payd = payd
         self._flight = flight
 
-    async def hear(self, booking: dict[str, Any]) -> None:
+    async def on_room_refused(self, booking: dict[str, Any]) -> None:
         if self._process.toggle("compensation") == "on":
             await self.undo(booking)
         else:
             self._process.trace("comp.ignored", booking=booking["id"])
 
     async def undo(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        await journey.move_money(self._process, self._payd, "refund", booking)
+        await journey.call_payd(self._process, self._payd, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
         await self._flight.call_until_answered("cancel", **booking)
         return OK, {}

@@ -39,7 +39,7 @@ def certificates(folder: Path) -> dict[str, str]:
     return {name: str(folder / file) for name, file in files.items()}
 
 
-def until_it_listens(url: str, within_s: float = 20.0) -> None:
+def wait_until_listening(url: str, within_s: float = 20.0) -> None:
     where = urlsplit(url)
     deadline = time.monotonic() + within_s
     while True:

@@ -21,7 +21,7 @@ from redis import Redis
 from redis.exceptions import ResponseError
 
 from cluster.backends.environment import server_environment
-from cluster.backends.group import GroupSpec, kind_of
+from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt import local
 from cluster.processes import ports
 
@@ -35,7 +35,7 @@ ANSWERS_S = 20
 @contextmanager
 def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
     """Start a server of this kind, or the installed `program` in its place, and yield its URL once it responds."""
-    module = kind_of(kind, program)
+    module = load_backend_kind(kind, program)
     allocated = ports.allocate(module.PORTS_EACH)
     group = module.prepare(GroupSpec((kind,), allocated.ports, folder, seed=7), lambda _process, _event, _fields: None)
     launch = group.launch(kind)
@@ -52,7 +52,7 @@ def embedded(kind: str, folder: Path, program: str = "") -> Iterator[str]:
         process.stdin.write(launch.payload)
         process.stdin.close()
         try:
-            asyncio.run(_answered(group.answers(kind)))
+            asyncio.run(_answered(group.wait_ready(kind)))
             yield group.urls[0]
         finally:
             process.kill()

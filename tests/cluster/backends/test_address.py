@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.address import ETCD, MQTT, REDIS, AddressForm, read
+from cluster.backends.address import ETCD, MQTT, REDIS, UrlFormat, parse_urls
 from cluster.core.errors import UsageError
 
 FORMS = {"etcd": ETCD, "redis": REDIS, "mqtt": MQTT}
@@ -91,39 +91,39 @@ SECRETS = [
 
 @pytest.mark.parametrize(("kind", "written", "taken"), READ)
 def test_valid_address_is_normalized(kind: str, written: str, taken: str) -> None:
-    urls = [address.url for address in read(FORMS[kind], written)]
+    urls = [address.url for address in parse_urls(FORMS[kind], written)]
     assert urls == taken.split()
-    assert [address.url for url in urls for address in read(FORMS[kind], url)] == urls
+    assert [address.url for url in urls for address in parse_urls(FORMS[kind], url)] == urls
 
 
 @pytest.mark.parametrize(("kind", "written", "said"), REFUSED)
 def test_invalid_address_error_shows_the_expected_format(kind: str, written: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        read(FORMS[kind], written)
+        parse_urls(FORMS[kind], written)
     assert str(caught.value) == said
 
 
 def test_certificate_in_an_unknown_users_home_is_rejected() -> None:
     with pytest.raises(UsageError, match=r"cacert: file not found: .*/~nobody-has-this-name/ca.pem"):
-        read(ETCD, "etcds://h:1?cacert=~nobody-has-this-name/ca.pem")
+        parse_urls(ETCD, "etcds://h:1?cacert=~nobody-has-this-name/ca.pem")
 
 
 @pytest.mark.parametrize(("kind", "written"), SECRETS)
 def test_error_contains_no_part_of_the_password(kind: str, written: str) -> None:
     with pytest.raises(UsageError) as caught:
-        read(FORMS[kind], written)
+        parse_urls(FORMS[kind], written)
     assert not any(part in str(caught.value) for part in ("sec", "ret", "cret"))
 
 
 def test_credentials_are_decoded_once_and_omitted_from_the_location() -> None:
-    (address,) = read(ETCD, "etcd://dr%20ill:p%2540@h:1")
-    assert (address.user, address.password, address.where) == ("dr ill", "p%40", "h:1")
+    (address,) = parse_urls(ETCD, "etcd://dr%20ill:p%2540@h:1")
+    assert (address.user, address.password, address.endpoint) == ("dr ill", "p%40", "h:1")
 
 
 @pytest.mark.parametrize("form", [ETCD, REDIS, MQTT])
-def test_tls_file_paths_are_made_absolute(form: AddressForm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_tls_file_paths_are_made_absolute(form: UrlFormat, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "my ca.pem").touch()
     monkeypatch.chdir(tmp_path)
-    (address,) = read(form, f"{form.secure}://h:1?CAcert=my%20ca.pem")
+    (address,) = parse_urls(form, f"{form.secure}://h:1?CAcert=my%20ca.pem")
     assert address.options == {form.files["cacert"]: str(tmp_path / "my ca.pem")}
-    assert read(form, address.url) == (address,)
+    assert parse_urls(form, address.url) == (address,)

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.backends.environment import bypass_proxy_for_loopback
-from cluster.backends.group import GroupSpec, kind_of
+from cluster.backends.group import GroupSpec, load_backend_kind
 from cluster.backends.mqtt.client import check
 from cluster.processes import ports
 from tests.cluster.backends.etcd.real import needs_etcd
@@ -59,7 +59,7 @@ def test_server_inherits_only_what_it_needs_to_run(kind, program, configured, mo
     fake.chmod(0o700)
     monkeypatch.setenv("PATH", f"{fake.parent}{os.pathsep}{os.environ['PATH']}")
     monkeypatch.setenv("ETCD_UNSUPPORTED_ARCH", "arm64")
-    module = kind_of(kind, program)
+    module = load_backend_kind(kind, program)
     spec = GroupSpec(("s1",), (20_001, 20_002)[: module.PORTS_EACH], tmp_path, seed=1)
     launch = module.prepare(spec, lambda *_: None).launch("s1")
 

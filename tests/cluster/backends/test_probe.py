@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from cluster.backends.address import ETCD, read
+from cluster.backends.address import ETCD, parse_urls
 from cluster.backends.mqtt.local import _hash_password as hashed
-from cluster.backends.probe import ProbeRequest, ask
-from cluster.backends.reachability import why_unreachable
+from cluster.backends.probe import ProbeRequest, probe_backends
+from cluster.backends.reachability import diagnose_connection
 from tests.cluster.backends.certificates import certificates
 from tests.cluster.backends.servers import mosquitto, redis_server
 
@@ -23,7 +23,7 @@ PASSWORD, ENCODED = "p@ss:w/rd?", "p%40ss%3Aw%2Frd%3F"
 
 def refused(kind: str, *urls: str) -> list[str]:
     """Probe the URLs, and return the error messages without their location prefix."""
-    found = ask({url: ProbeRequest(kind, (url,), 1) for url in urls})
+    found = probe_backends({url: ProbeRequest(kind, (url,), 1) for url in urls})
     said = [found[url].refused for url in urls]
     assert not any("p@ss" in line or "guessed" in line or "\n" in line for line in said)
     return [line.partition(": ")[2] for line in said]
@@ -123,7 +123,7 @@ def test_probe_reports_a_closed_port_and_a_wrong_protocol(tmp_path: Path) -> Non
 def test_probe_requires_only_enough_servers(tmp_path: Path) -> None:
     with redis_server(tmp_path) as url:
         urls = (url, "redis://localhost:1", "redis://localhost:2")
-        found = ask({str(enough): ProbeRequest("redis", urls, enough) for enough in (1, 2)})
+        found = probe_backends({str(enough): ProbeRequest("redis", urls, enough) for enough in (1, 2)})
     assert found["1"].refused == ""
     why = "connection refused"
     assert found["2"].refused == f"localhost:1: {why}; localhost:2: {why}"
@@ -137,5 +137,5 @@ async def test_unknown_host_is_reported(failure: Exception, monkeypatch: pytest.
         raise failure
 
     monkeypatch.setattr(asyncio.get_running_loop(), "getaddrinfo", look_up)
-    (address,) = read(ETCD, "etcd://nobody:1")
-    assert (await why_unreachable(address)).startswith("host not found (")
+    (address,) = parse_urls(ETCD, "etcd://nobody:1")
+    assert (await diagnose_connection(address)).startswith("host not found (")

@@ -111,8 +111,8 @@ class DiskImage:
     def log(self):
         replay = wal.Replay()
         for position, segment in enumerate(self.segments, 1):
-            replay.segment(segment, "wal", last=position == len(self.segments))
-        replay.meet(self.snapshot, "wal")
+            replay.apply_segment(segment, "wal", last=position == len(self.segments))
+        replay.reconcile(self.snapshot, "wal")
         return replay
 
 
@@ -192,7 +192,7 @@ class GroundTruth:
         wrap(Disk, "submit", self._submit)
         wrap(Raft, "step", self._raft_step)
         wrap(RaftState, "send", self._reply)
-        wrap(machine, "on_silence", self._timer_expired)
+        wrap(machine, "on_election_timeout", self._timer_expired)
         wrap(replication, "commit_to", self._commit)
         for name, state in (("start", "up"), ("resume", "up"), ("pause", "paused"), ("crash", "down")):
             wrap(Host, name, lambda original, host, state=state: self._change_process(original, host, state))
@@ -313,7 +313,7 @@ class GroundTruth:
             commit=state.commit,
             terms=self._terms[state.node],
             first_index=state.log.first_index,
-            durable_index=state.mailbox.durable_index,
+            durable_index=state.storage.durable_index,
             config=state.config,
             votes=dict(state.votes),
             acknowledged_index=state.quorum_index() if state.role is Role.LEADER else 0,

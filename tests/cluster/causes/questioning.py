@@ -11,20 +11,20 @@ from itertools import pairwise
 from msgspec.structs import replace
 
 from cluster.causes import claims, lines
-from cluster.causes.broken_laws import laws_judged, why_judged
-from cluster.causes.patterns import DEEDS
-from cluster.causes.questions import happened_at, how_it_stands, written
-from cluster.causes.reader import NotReached, Reader
+from cluster.causes.broken_laws import explain_violation, list_violations
+from cluster.causes.patterns import EVENT_DESCRIPTIONS
+from cluster.causes.questions import claims_at_step, describe_nodes, writes_submitted_at
+from cluster.causes.reader import NotReached, ReadOnlyDebugger
 from cluster.causes.rendering import render
-from cluster.causes.story import Story
-from cluster.core.raft.messages import Append, Appended, Vote
+from cluster.causes.story import RunTrace
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import Tick
-from cluster.sim.future import Future
+from cluster.sim.future import Branch
 from cluster.telemetry.turns import FIELDS, MESSAGE_KINDS, RECORD, START, FieldChange, GapCause, TraceInterrupted, Turn
 from tests.cluster.causes.ground_truth import GroundTruth
 from tests.cluster.causes.verifiers import Facts, FalseClaim, newest_configuration, require, truncation_of, verify
 
-PATTERNS = (*DEEDS, "role leader", "role candidate", "role precandidate", "role follower")
+PATTERNS = (*EVENT_DESCRIPTIONS, "role leader", "role candidate", "role precandidate", "role follower")
 EXAMPLES_MAX = 12  # per claim type and run
 
 
@@ -44,7 +44,7 @@ class Tally:
 def begun_mid_run(future, truth, rng):
     """Return a trace that begins at a random step, and the facts about it."""
     begin = rng.randrange(truth.steps // 8, truth.steps // 2)
-    return future.story.behind(begin, future.nodes), Facts(
+    return future.story.trimmed_to(begin, future.nodes), Facts(
         truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in future.nodes]
     )
 
@@ -72,11 +72,11 @@ def with_dropped_records(future, truth, rng):
         changed = tuple(FieldChange(*state) for state in states if state[1] != state[2])
         replaced[id(last)].append(Turn(last.step, last.at_us, node, RECORD, 0, Tick(), changed, (), (), ()))
         withheld.append((node, GapCause.DROPPED, known[-1].step, last.step))
-    story = Story()
+    story = RunTrace()
     for turn in whole.turns:
         for record in replaced.get(id(turn), [turn]):
             story.add(record)
-    for happening in whole.happenings:
+    for happening in whole.events:
         story.add(happening)
     for lost in whole.losses:
         message = story.message(lost.number)
@@ -103,9 +103,9 @@ def log_questions(turn):
     after = turn.after
     message = getattr(turn.input, "message", None)
     if (
-        isinstance(message, Append)
+        isinstance(message, AppendEntries)
         and message.entries
-        and any(isinstance(one, Appended) and not one.accepted for one in turn.replies)
+        and any(isinstance(one, AppendEntriesResponse) and not one.accepted for one in turn.replies)
     ):
         reason = (message.term < before.term, message.prev_index > before.last_index)
         yield ("rejection", reason), 0, f"why commit {message.prev_index + 1} of {turn.input.sender}"
@@ -129,7 +129,9 @@ def election_questions(turn):
     """Yield the same as `log_questions`, for elections."""
     if turn.before.role != turn.after.role:
         yield ("role", turn.after.role), 0, f"why {turn.step}"
-    if isinstance(getattr(turn.input, "message", None), Vote) and turn.before.votes.get(turn.input.sender):
+    if isinstance(getattr(turn.input, "message", None), RequestVoteResponse) and turn.before.votes.get(
+        turn.input.sender
+    ):
         yield "duplicate vote", 100, f"why role leader of {turn.node}"
     if turn.timer_expired:
         yield "timeout", 0, f"why {turn.step}"
@@ -267,22 +269,22 @@ def check_claims(answer, step, facts, tally, examples):
 def check_run(setup, count, tally):
     """Check `count` answers about a run: half of them from its complete trace, the others from two incomplete ones."""
     rng = random.Random(setup.seed)
-    future = Future("a", setup)
+    future = Branch("a", setup)
     future.finish()
     truth = GroundTruth(setup)
-    assert truth.steps == future.played
+    assert truth.steps == future.steps_available
     hard = hard_questions(truth)
     messages = list(truth.messages) or [1]  # a single node sends none
     examples = defaultdict(list)
     traces = [
-        (future.story, Facts(truth), count - 2 * (count // 4)),
+        (future.trace, Facts(truth), count - 2 * (count // 4)),
         (*begun_mid_run(future, truth, rng), count // 4),
         (*with_dropped_records(future, truth, rng), count // 4),
     ]
     for story, facts, wanted in traces:
         run = copy.copy(future)
-        run.story = story
-        reader = Reader(run, lambda name, data: None)
+        run.trace = story
+        reader = ReadOnlyDebugger(run, lambda name, data: None)
         pending = fixed_questions(truth)
         while wanted:
             step, line = pending.pop() if pending else random_question(truth, hard, messages, rng)
@@ -290,17 +292,17 @@ def check_run(setup, count, tally):
                 wanted -= _check_answer(reader, step, line, facts, tally, examples)
                 if rng.random() < 0.1:  # the claims behind `to`, `blame` and `show`
                     described = [
-                        *happened_at(story, step),
-                        *written(story, step),
-                        *how_it_stands(story, run.nodes, step),
+                        *claims_at_step(story, step),
+                        *writes_submitted_at(story, step),
+                        *describe_nodes(story, run.nodes, step),
                     ]
                     check_claims(described, step, facts, tally, examples)
             except FalseClaim as error:
                 raise FalseClaim(f"{setup}, withheld {facts.withheld}: '{line}' at step {step}: {error}") from None
         for step in writes_before_restarts(truth):
-            check_claims(written(story, step), step, facts, tally, examples)
-        for step, law in laws_judged(story):  # how a recording, which has no witness, explains the violation
-            check_claims(why_judged(story, law, step, run.nodes, run.mistakes), step, facts, tally, examples)
+            check_claims(writes_submitted_at(story, step), step, facts, tally, examples)
+        for step, law in list_violations(story):  # how a recording, which has no witness, explains the violation
+            check_claims(explain_violation(story, law, step, run.nodes, run.mistakes), step, facts, tally, examples)
     for kind, found in examples.items():
         tally.examples[kind] += rng.sample(found, min(len(found), EXAMPLES_MAX))
 
@@ -314,7 +316,7 @@ def _check_answer(reader, step, line, facts, tally, examples):
         return False
     answer = [reason.claim for reason in reasons]
     assert [reason.text for reason in reasons] == [render(claim) for claim in answer]
-    asked = lines.read(line)
+    asked = lines.parse_command(line)
     check_claims(answer, step, facts, tally, examples)
     check_verdict(asked, answer, step, facts)
     tally.answers[form_of(asked)] += 1

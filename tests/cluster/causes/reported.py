@@ -6,20 +6,20 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, START, LostMessage, Turn
 
-BEGAN: Micros = 5_000_000
+START_US: Micros = 5_000_000
 
 
-def events(story: Story) -> list[FaultBegan | FaultEnded | ProcessChanged]:
-    return [replace(one.event, at_us=BEGAN + one.event.at_us) for one in story.happenings]
+def events(story: RunTrace) -> list[FaultBegan | FaultEnded | ProcessChanged]:
+    return [replace(one.event, at_us=START_US + one.event.at_us) for one in story.events]
 
 
-def reports(story: Story, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
+def reports(story: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
     """Yield the encoded turn reports node by node, then the loss reports."""
     for node in nodes:
         yield node, encode_turn_reports([note_of(turn, story) for turn in story.turns if turn.node == node])
@@ -28,15 +28,15 @@ def reports(story: Story, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, b
         yield report.sender, encode_turn_reports([report])
 
 
-def note_of(turn: Turn, story: Story) -> Note:
+def note_of(turn: Turn, story: RunTrace) -> Note:
     fields = tuple(story.value(turn.node, field, turn.step) for field in FIELDS) if turn.changed else ()
     sent = [(sent.receiver, sent.message) for sent in turn.sent]
     taken = START if turn.took == START else turn.input
-    return turn_note(BEGAN + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
+    return turn_note(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
 
 
-def _loss(lost: LostMessage, story: Story) -> LossReport:
+def _loss(lost: LostMessage, story: RunTrace) -> LossReport:
     letter = story.message(lost.number)
     assert letter is not None
     sent = letter.sent
-    return LossReport(BEGAN + lost.at_us, sent.sender, sent.receiver, lost.where, lost.why, lost.fault, sent.message)
+    return LossReport(START_US + lost.at_us, sent.sender, sent.receiver, lost.where, lost.why, lost.fault, sent.message)

@@ -4,27 +4,27 @@ from __future__ import annotations
 
 from functools import cache
 
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.turns import Turn
 
 # The leader and one follower are partitioned at 1 s, and the majority elects a new leader.
-CUT = Setup(
+PARTITIONED = Setup(
     seed=4, calm=True, clients=1, faults=(), steps=3_000, schedule=("at 1 cut leader,followers.1 | rest for 420ms",)
 )
 
 
 @cache
-def played(setup: Setup) -> tuple[Story, SteppedRun]:
-    story = Story()
+def traced_run(setup: Setup) -> tuple[RunTrace, SteppedRun]:
+    story = RunTrace()
     course = SteppedRun(setup, turn_recorder=TurnRecorder(story.add))
     while not course.over:
         course.advance(10_000)
     return story, course
 
 
-def leaders(story: Story) -> list[Turn]:
+def election_wins(story: RunTrace) -> list[Turn]:
     """Return the turns in which a node became leader."""
     return [turn for turn in story.turns if (role := turn.change("role")) is not None and role.after == "leader"]

@@ -10,8 +10,8 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.causes import claims, commitment, entries
-from cluster.causes.patterns import BECOMES, DEEDS, MESSAGE
-from cluster.causes.reasons import Reason, reasons_of
+from cluster.causes.patterns import BECOMES, EVENT_DESCRIPTIONS, MESSAGE
+from cluster.causes.reasons import Reason, render_reasons
 from cluster.sim.setup import Setup
 from tests.cluster.causes.questioning import Tally, check_run
 from tests.cluster.causes.verifiers import VERIFIERS, FalseClaim, verify
@@ -103,9 +103,9 @@ def test_sample_has_every_kind_of_claim_and_question_and_survives_json(sample):
         "lost",
         MESSAGE,
         BECOMES,
-        *DEEDS,
+        *EVENT_DESCRIPTIONS,
     }
-    reasons = reasons_of(claim for examples in sample.examples.values() for claim, _ in examples)
+    reasons = render_reasons(claim for examples in sample.examples.values() for claim, _ in examples)
     assert msgspec.json.decode(msgspec.json.encode(reasons), type=tuple[Reason, ...]) == reasons
 
 

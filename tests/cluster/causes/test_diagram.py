@@ -15,18 +15,26 @@ from cluster.causes.diagram import (
     NOTE,
     Diagram,
     DiagramRow,
-    counted,
-    diagram,
+    build_rows,
+    count_messages,
     rows_between,
 )
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import APPEND, GOSSIP, PRE_VOTE, PRE_VOTE_RESPONSE, REQUEST_VOTE, VOTE_RESPONSE, Happening
-from tests.cluster.causes.runs import CUT, leaders, played
+from cluster.telemetry.turns import (
+    APPEND,
+    GOSSIP,
+    PRE_VOTE,
+    PRE_VOTE_RESPONSE,
+    REQUEST_VOTE,
+    VOTE_RESPONSE,
+    ExternalEvent,
+)
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
 
-RUNS = [CUT, *(Setup(seed=seed, steps=3_000) for seed in range(8))]
+RUNS = [PARTITIONED, *(Setup(seed=seed, steps=3_000) for seed in range(8))]
 
 
 def expand_folds(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
@@ -35,25 +43,25 @@ def expand_folds(rows: tuple[DiagramRow, ...]) -> list[DiagramRow]:
 
 
 @pytest.fixture(scope="module", params=exhaustive_except(RUNS, RUNS[:2]), ids=lambda setup: f"seed {setup.seed}")
-def story(request: pytest.FixtureRequest) -> Story:
-    return played(request.param)[0]
+def story(request: pytest.FixtureRequest) -> RunTrace:
+    return traced_run(request.param)[0]
 
 
-def test_every_received_or_lost_message_is_in_one_row(story: Story) -> None:
-    rows = diagram(story)
+def test_every_received_or_lost_message_is_in_one_row(story: RunTrace) -> None:
+    rows = build_rows(story)
     held = [number for row in expand_folds(rows) for number in row.messages]
     ended = [turn.trigger for turn in story.turns if turn.sender] + [lost.number for lost in story.losses]
     assert sorted(held) == sorted(ended)
     assert sum(row.count for row in rows) == len(ended)
-    counts = [counted(row) for row in rows]
+    counts = [count_messages(row) for row in rows]
     assert sum(kinds.total() for kinds, _ in counts) == len(ended)
     assert sum(lost for _, lost in counts) == len(story.losses)
 
 
-def test_cause_is_above_its_effect(story: Story) -> None:
+def test_cause_is_above_its_effect(story: RunTrace) -> None:
     """Gossip is excluded, because it is counted in any row that has room."""
     rows = expand_folds(
-        tuple(row for row in diagram(story) if row.kind != FOLD or any(one.turns for one in row.inside))
+        tuple(row for row in build_rows(story) if row.kind != FOLD or any(one.turns for one in row.inside))
     )
     place = {id(turn): at for at, row in enumerate(rows) for turn in row.turns if turn.took != GOSSIP}
     compared = 0
@@ -68,14 +76,14 @@ def test_cause_is_above_its_effect(story: Story) -> None:
         assert own == sorted(own)
 
 
-def test_rows_are_in_time_order(story: Story) -> None:
-    times = [row.at_us for row in diagram(story)]
+def test_rows_are_in_time_order(story: RunTrace) -> None:
+    times = [row.at_us for row in build_rows(story)]
     assert times == sorted(times)
 
 
 def test_election_has_one_row_per_phase() -> None:
-    story = played(msgspec.structs.replace(CUT, schedule=()))[0]
-    told = [(row.kind, *counted(row)[0]) for row in diagram(story)]
+    story = traced_run(msgspec.structs.replace(PARTITIONED, schedule=()))[0]
+    told = [(row.kind, *count_messages(row)[0]) for row in build_rows(story)]
     assert told[2:8] == [
         (NOTE,),
         (FAN, PRE_VOTE),
@@ -87,39 +95,39 @@ def test_election_has_one_row_per_phase() -> None:
 
 
 def test_faults_and_losses_have_rows_of_their_own() -> None:
-    rows = diagram(played(CUT)[0])
+    rows = build_rows(traced_run(PARTITIONED)[0])
     assert {row.kind for row in rows} == {MESSAGE, FAN, GATHER, LOSS, NOTE, FAULT, FOLD}
     assert len(rows) < 40
 
 
 def test_deciding_vote_is_below_an_earlier_lost_vote() -> None:
-    story = played(msgspec.structs.replace(CUT, schedule=()))[0]
-    won = leaders(story)[0]
-    dropped = msgspec.structs.replace(CUT, schedule=(), overrides=(f"before {won.step} drop m{won.trigger}",))
-    rows = [row for row in diagram(played(dropped)[0]) if row.took == VOTE_RESPONSE]
+    story = traced_run(msgspec.structs.replace(PARTITIONED, schedule=()))[0]
+    won = election_wins(story)[0]
+    dropped = msgspec.structs.replace(PARTITIONED, schedule=(), overrides=(f"before {won.step} drop m{won.trigger}",))
+    rows = [row for row in build_rows(traced_run(dropped)[0]) if row.took == VOTE_RESPONSE]
     assert [row.kind for row in rows] == [MESSAGE, LOSS, GATHER]
     assert [[turn.change("role") is not None for turn in row.turns] for row in rows] == [[False], [], [True, False]]
 
 
 def test_consecutive_first_starts_share_a_row() -> None:
     """The processes of a live cluster start one after another."""
-    story = Story()
+    story = RunTrace()
     for step, node in enumerate(("n2", "n1", "n3"), 1):
-        story.add(Happening(step, ProcessChanged(step * 1_000, node, "up", 7, 1, "started")))
-    story.add(Happening(4, ProcessChanged(9_000, "n2", "down", 7, 1, "SIGKILL")))
-    story.add(Happening(5, ProcessChanged(9_500, "n2", "up", 8, 2, "started")))
-    assert [(row.step, row.last, len(row.happenings)) for row in diagram(story)] == [(1, 3, 3), (4, 4, 1), (5, 5, 1)]
+        story.add(ExternalEvent(step, ProcessChanged(step * 1_000, node, "up", 7, 1, "started")))
+    story.add(ExternalEvent(4, ProcessChanged(9_000, "n2", "down", 7, 1, "SIGKILL")))
+    story.add(ExternalEvent(5, ProcessChanged(9_500, "n2", "up", 8, 2, "started")))
+    assert [(row.step, row.last, len(row.happenings)) for row in build_rows(story)] == [(1, 3, 3), (4, 4, 1), (5, 5, 1)]
 
 
-def test_incremental_rows_match_those_of_the_complete_trace(story: Story) -> None:
-    growing = Story()
+def test_incremental_rows_match_those_of_the_complete_trace(story: RunTrace) -> None:
+    growing = RunTrace()
     picture = Diagram(growing)
-    records = sorted([*story.happenings, *story.turns, *story.losses], key=lambda one: one.step)
+    records = sorted([*story.events, *story.turns, *story.losses], key=lambda one: one.step)
     for number, record in enumerate(records):
         growing.add(record)
         if number % 37 == 0:
             picture.rows()
-    assert [shown(row) for row in picture.rows()] == [shown(row) for row in diagram(story)]
+    assert [shown(row) for row in picture.rows()] == [shown(row) for row in build_rows(story)]
 
 
 def shown(row: DiagramRow) -> tuple[object, ...]:
@@ -133,13 +141,13 @@ def shown(row: DiagramRow) -> tuple[object, ...]:
     )
 
 
-def test_step_range_counts_only_its_own_messages(story: Story) -> None:
+def test_step_range_counts_only_its_own_messages(story: RunTrace) -> None:
     first, last = 600, 1_100
-    rows = rows_between(diagram(story), first, last)
+    rows = rows_between(build_rows(story), first, last)
     assert all(first <= one.last and one.step <= last for row in rows for one in (row, *row.inside))
     inside = {
         number
-        for row in expand_folds(diagram(story))
+        for row in expand_folds(build_rows(story))
         if row.last >= first and row.step <= last
         for number in row.messages
     }

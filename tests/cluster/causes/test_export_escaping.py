@@ -11,26 +11,26 @@ from cluster.causes.chrome import export_chrome
 from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import LightChanged
-from cluster.telemetry.turns import Happening
+from cluster.telemetry.turns import ExternalEvent
 from cluster.text.escaping import escape_line
-from tests.cluster.causes.runs import played
+from tests.cluster.causes.runs import traced_run
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, controls_in
 from tui.modes.debugger.svg_export import export_svg
 
-TURNS = played(Setup(seed=4, nodes=3, calm=True, faults=(), steps=300))[0].turns
+TURNS = traced_run(Setup(seed=4, nodes=3, calm=True, faults=(), steps=300))[0].turns
 LAST = TURNS[-1].step
 for_hostile_text = settings(max_examples=25, deadline=None)
 
 
 def story_with(text):
     """Build a story in which `text` is the evidence of a violation."""
-    story = Story()
+    story = RunTrace()
     for turn in TURNS:
         story.add(turn)
-    story.add(Happening(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
+    story.add(ExternalEvent(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
     return story
 
 
@@ -55,7 +55,7 @@ def test_shiviz_keeps_its_hosts_and_clocks(text):
             (host, json.loads(clock)) for _, host, clock in re.findall(PARSER.replace("?<", "?P<"), export.document)
         ]
 
-    with patch("cluster.causes.shiviz.sentence_of_turn", return_value=text):
+    with patch("cluster.causes.shiviz.describe_turn", return_value=text):
         export = export_shiviz(story_with("word"), 0, LAST)
     assert escape_line(text) in export.document
     assert clocks(export) == clocks(export_shiviz(story_with("word"), 0, LAST))

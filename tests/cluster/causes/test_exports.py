@@ -15,17 +15,17 @@ from cluster.causes.chrome import export_chrome
 from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import CHARACTERS_MAX, export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import LightChanged, ProcessChanged
-from cluster.telemetry.turns import GOSSIP, Happening
-from tests.cluster.causes.runs import CUT, leaders, played
+from cluster.telemetry.turns import GOSSIP, ExternalEvent
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
-STORY, COURSE = played(CUT)
+STORY, COURSE = traced_run(PARTITIONED)
 LAST = COURSE.world.steps
 # A run with lost, duplicated and reordered messages, crashes and pauses.
 ROUGH = Setup(seed=7, steps=5_000)
-LEADER = leaders(STORY)[1]
+LEADER = election_wins(STORY)[1]
 Event = dict[str, Any]
 EVENT = re.compile(PARSER.replace("?<", "?P<") + r"\n")
 
@@ -58,7 +58,7 @@ def test_shiviz_vector_clocks_are_consistent() -> None:
 
 def test_shiviz_arrows_match_received_messages() -> None:
     """ShiViz draws an arrow wherever an event's clock advances for another node."""
-    rough, course = played(ROUGH)
+    rough, course = traced_run(ROUGH)
     known: dict[str, dict[str, int]] = defaultdict(dict)
     arrows = 0
     for text, host, written in EVENT.findall(export_shiviz(rough, 0, course.world.steps).document):
@@ -103,7 +103,7 @@ def test_chrome_slices_nest_and_arrows_link_send_to_receive() -> None:
         sent.number: [f"s {turn.step}", f"f {taken.step}"]
         for turn in STORY.turns
         for sent in turn.sent
-        if sent.kind != GOSSIP and (taken := STORY.taken(sent.number)) is not None
+        if sent.kind != GOSSIP and (taken := STORY.handler_of(sent.number)) is not None
     }
     assert len(expected) > 1_000
     assert ends == expected
@@ -122,7 +122,7 @@ def test_chrome_shows_faults_leaders_and_losses() -> None:
 
 def test_chrome_faults_share_tracks_and_simultaneous_losses_share_a_marker() -> None:
     """A track for each of 50 faults, or a marker for each message lost in a crash, would fill the window."""
-    rough, course = played(Setup(seed=2, steps=20_000))
+    rough, course = traced_run(Setup(seed=2, steps=20_000))
     events = json.loads(export_chrome(rough, 0, course.world.steps).document)["traceEvents"]
     tracks: dict[int, list[tuple[float, float]]] = defaultdict(list)
     for event in events:
@@ -154,7 +154,7 @@ def test_chrome_nodes_are_not_the_main_thread_and_slices_have_a_readable_width()
 
 
 def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
-    longer, course = played(msgspec.structs.replace(CUT, steps=12_000))
+    longer, course = traced_run(msgspec.structs.replace(PARTITIONED, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps).document
     assert len(whole) <= CHARACTERS_MAX
     assert "the diagram ends here, before step" in whole.splitlines()[-1]
@@ -168,14 +168,14 @@ def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
 
 def test_mermaid_declares_all_arrow_endpoints_in_order() -> None:
     """Mermaid would place undeclared nodes after all the others."""
-    won = leaders(STORY)[1]
+    won = election_wins(STORY)[1]
     part = export_mermaid(STORY, won.step, won.step).document
     assert "-xn1: AppendEntries" in part
     assert re.findall("participant (n[0-9])", part) == ["n1", "n2", "n3", "n4", "n5"]
 
 
 def test_empty_step_range_can_be_exported() -> None:
-    quiet = next(step for step in range(500, 900) if not STORY.at(step) and not STORY.done_at(step))
+    quiet = next(step for step in range(500, 900) if not STORY.at(step) and not STORY.events_at(step))
     for document in (
         export_mermaid(STORY, quiet, quiet).document,
         export_shiviz(STORY, quiet, quiet).document,
@@ -186,11 +186,11 @@ def test_empty_step_range_can_be_exported() -> None:
 
 
 def test_violation_is_marked_and_simultaneous_losses_are_merged() -> None:
-    story = Story()
+    story = RunTrace()
     for turn in STORY.turns[:50]:
         story.add(turn)
     at_us = story.turns[-1].at_us
-    story.add(Happening(story.steps, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1)))
+    story.add(ExternalEvent(story.steps, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1)))
     (mark,) = (
         event
         for event in json.loads(export_chrome(story, 0, LAST).document)["traceEvents"]
@@ -216,9 +216,9 @@ def test_mermaid_counts_omitted_messages_and_escapes_tags() -> None:
     ]
     assert counted == len(left_out) > 0
     started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, why="exited <early>; #3")
-    story = Story()
+    story = RunTrace()
     story.add(msgspec.structs.replace(STORY.turns[0], step=0))
-    story.add(Happening(0, started))
+    story.add(ExternalEvent(0, started))
     assert "n1 is down: exited #60;early>#59; #35;3" in export_mermaid(story, 0, 0).document
 
 
@@ -233,7 +233,7 @@ def test_mermaid_wraps_arrow_labels() -> None:
 
 
 def test_mermaid_omits_nodes_that_only_gossip() -> None:
-    story, course = played(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
+    story, course = traced_run(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
     document = export_mermaid(story, 0, course.world.steps).document
     assert re.findall(r"participant (\w+)", document) == ["n1", "n2", "n3", "n4", "n5"], "the others only gossip"
     assert "Note over n1,n5: 12 nodes are up: started" in document
@@ -241,7 +241,7 @@ def test_mermaid_omits_nodes_that_only_gossip() -> None:
 
 
 def test_notes_name_the_viewer_and_what_was_left_out() -> None:
-    longer, course = played(msgspec.structs.replace(CUT, steps=12_000))
+    longer, course = traced_run(msgspec.structs.replace(PARTITIONED, steps=12_000))
     whole = export_mermaid(longer, 0, course.world.steps)
     assert whole.document.endswith(f" {whole.ends_before_step}\n")
     (note,) = notes_for("mermaid", whole)

@@ -7,27 +7,27 @@ from msgspec.structs import replace
 
 from cluster.causes.lines import (
     Blame,
+    Branches,
     Compare,
     DelayMessage,
     Drop,
     Export,
     Find,
-    Futures,
+    GoTo,
     LabCommand,
     Move,
-    Place,
+    RunPosition,
     Save,
     Show,
-    To,
     Undo,
     Why,
-    pattern,
-    read,
+    parse_command,
+    parse_pattern_line,
 )
-from cluster.causes.patterns import Condition, Pattern, hits
+from cluster.causes.patterns import Condition, Pattern, find_hits
 from cluster.commands import model
 from cluster.core.errors import UsageError
-from tests.cluster.causes.runs import CUT, played
+from tests.cluster.causes.runs import PARTITIONED, traced_run
 
 LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",))
 
@@ -35,27 +35,31 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
 @pytest.mark.parametrize(
     ("line", "asked"),
     [
-        ("to 877", To(Place("step", 877))),
-        ("to m906", To(Place("message", 906))),
-        ("m906", To(Place("message", 906))),
-        ("877", To(Place("step", 877))),
-        ("to step 877", To(Place("step", 877))),
-        ("to 20 s", To(Place("time", 20_000_000))),
+        ("to 877", GoTo(RunPosition("step", 877))),
+        ("to m906", GoTo(RunPosition("message", 906))),
+        ("m906", GoTo(RunPosition("message", 906))),
+        ("877", GoTo(RunPosition("step", 877))),
+        ("to step 877", GoTo(RunPosition("step", 877))),
+        ("to 20 s", GoTo(RunPosition("time", 20_000_000))),
         ("find leader of n4", Find(Pattern(text="leader of n4", what="role", value="leader", of=("n4",)))),
         ("find MsgApp", Find(Pattern(text="MsgApp", what="message", kinds=("AppendEntries",)))),
         ("why n4", Why(pattern=Pattern(text="n4", what="becomes", of=("n4",)))),
         ("find n4 candidate", Find(Pattern(text="n4 candidate", what="role", value="candidate", of=("n4",)))),
         (
             "to n4 commit 21",
-            To(Place("pattern", pattern=Pattern(text="n4 commit 21", what="commit", value="21", of=("n4",)))),
+            GoTo(RunPosition("pattern", pattern=Pattern(text="n4 commit 21", what="commit", value="21", of=("n4",)))),
         ),
-        ("to 1.188s", To(Place("time", 1_188_000))),
-        ("to end", To(Place("end"))),
-        ("to violation", To(Place("violation"))),
-        ("to role leader of n4", To(Place("pattern", pattern=LEADS))),
+        ("to 1.188s", GoTo(RunPosition("time", 1_188_000))),
+        ("to end", GoTo(RunPosition("end"))),
+        ("to violation", GoTo(RunPosition("violation"))),
+        ("to role leader of n4", GoTo(RunPosition("pattern", pattern=LEADS))),
         (
             "TO  Role  leader of N4",
-            To(Place("pattern", pattern=Pattern(text="Role leader of N4", what="role", value="leader", of=("n4",)))),
+            GoTo(
+                RunPosition(
+                    "pattern", pattern=Pattern(text="Role leader of N4", what="role", value="leader", of=("n4",))
+                )
+            ),
         ),
         ("step", Move(1)),
         ("step 20", Move(20)),
@@ -78,8 +82,8 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
         ("drop", Drop(0)),
         ("late m906 80ms", DelayMessage(906, 80_000)),
         ("late 80ms", DelayMessage(0, 80_000)),
-        ("futures", Futures()),
-        ("future b", Futures("b")),
+        ("futures", Branches()),
+        ("future b", Branches("b")),
         ("undo", Undo()),
         ("compare", Compare()),
         ("compare a", Compare("a")),
@@ -90,11 +94,11 @@ LEADS = Pattern(text="role leader of n4", what="role", value="leader", of=("n4",
     ],
 )
 def test_command_is_parsed(line: str, asked: object) -> None:
-    assert read(line) == asked
+    assert parse_command(line) == asked
 
 
 def test_message_pattern_matches_endpoints_and_fields() -> None:
-    asked = read("find requestvote from n4 to n1,n2 lost with term>1 and pre = no")
+    asked = parse_command("find requestvote from n4 to n1,n2 lost with term>1 and pre = no")
     assert isinstance(asked, Find)
     assert asked.pattern.kinds == ("RequestVote",)
     assert (asked.pattern.sender, asked.pattern.receiver, asked.pattern.lost) == (("n4",), ("n1", "n2"), True)
@@ -102,7 +106,7 @@ def test_message_pattern_matches_endpoints_and_fields() -> None:
 
 
 def test_fault_commands_use_the_lab_grammar() -> None:
-    asked = read("crash n3 for 1s")
+    asked = parse_command("crash n3 for 1s")
     assert isinstance(asked, LabCommand)
     assert isinstance(asked.command, model.Crash)
 
@@ -132,14 +136,14 @@ def test_fault_commands_use_the_lab_grammar() -> None:
 )
 def test_invalid_command_is_reported_with_its_column(line: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
-        read(line)
+        parse_command(line)
 
 
 def test_request_pattern_matches_a_key_without_its_prefix() -> None:
-    story = played(CUT)[0]
+    story = traced_run(PARTITIONED)[0]
     every, of_key, of_node = (
-        list(hits(story, asked.pattern, 0))
-        for asked in map(read, ("find get", "find get k0", "find n1 get k0"))
+        list(find_hits(story, asked.pattern, 0))
+        for asked in map(parse_command, ("find get", "find get k0", "find n1 get k0"))
         if isinstance(asked, Find)
     )
     assert 0 < len(of_node) <= len(of_key) < len(every)
@@ -164,7 +168,7 @@ def test_request_pattern_matches_a_key_without_its_prefix() -> None:
     ],
 )
 def test_command_alias_parses_like_the_standard_word(standard: str, alias: str) -> None:
-    assert read(alias) == read(standard)
+    assert parse_command(alias) == parse_command(standard)
 
 
 @pytest.mark.parametrize(
@@ -179,13 +183,13 @@ def test_command_alias_parses_like_the_standard_word(standard: str, alias: str) 
     ],
 )
 def test_pattern_alias_matches_like_the_standard_word(standard: str, alias: str) -> None:
-    assert replace(pattern(alias), text="") == replace(pattern(standard), text="")
+    assert replace(parse_pattern_line(alias), text="") == replace(parse_pattern_line(standard), text="")
 
 
 def test_partition_pattern_matches_only_partitions() -> None:
     faults = ("latency n1 5ms", "partition n1 | rest", "crash n2", "isolate n3", "partition ring")
     schedule = tuple(f"at 0.{number + 3} {fault} for 50ms" for number, fault in enumerate(faults))
-    story = played(replace(CUT, schedule=schedule))[0]
-    every = list(hits(story, pattern("fault"), 0))
+    story = traced_run(replace(PARTITIONED, schedule=schedule))[0]
+    every = list(find_hits(story, parse_pattern_line("fault"), 0))
     assert len(every) == len(faults)
-    assert list(hits(story, pattern("partition"), 0)) == [every[1], every[3], every[4]]
+    assert list(find_hits(story, parse_pattern_line("partition"), 0)) == [every[1], every[3], every[4]]

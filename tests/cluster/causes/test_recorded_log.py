@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.causes.recorded_log import UNKNOWN, recorded_log
+from cluster.causes.recorded_log import UNKNOWN, describe_recorded_log
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
-from tests.cluster.causes.runs import CUT
+from tests.cluster.causes.runs import PARTITIONED
 
 CRASHES = Setup(seed=0, steps=4_000, faults=("crash", "cut"))
 
@@ -15,9 +15,9 @@ CRASHES = Setup(seed=0, steps=4_000, faults=("crash", "cut"))
 @pytest.mark.parametrize(
     ("setup", "stride"),
     [
-        (CUT, 1_084),
+        (PARTITIONED, 1_084),
         (CRASHES, 1_084),
-        pytest.param(CUT, 271, marks=pytest.mark.exhaustive),
+        pytest.param(PARTITIONED, 271, marks=pytest.mark.exhaustive),
         pytest.param(CRASHES, 271, marks=pytest.mark.exhaustive),
     ],
 )
@@ -25,21 +25,21 @@ def test_reconstructed_log_matches_the_real_log(setup: Setup, stride: int) -> No
     debugger = Debugger(setup, lambda name, data: None)
     debugger.run.finish()
     told = set[str]()
-    for step in range(150, debugger.run.played, stride):
+    for step in range(150, debugger.run.steps_available, stride):
         debugger.answer(f"to {step}")
         for node in debugger.run.nodes:
             log = list(debugger.answer(f"show {node} log").text[1:])
             if "is down" in log[0] or "no member" in log[0]:
                 continue
-            assert recorded_log(debugger.run.story, node, step) == log, f"{node} at step {step}"
+            assert describe_recorded_log(debugger.run.trace, node, step) == log, f"{node} at step {step}"
             told |= {line.split(maxsplit=3)[3] for line in log if "term" in line}
     assert len(told) > 5
 
 
 def test_entries_from_before_tracing_are_unknown() -> None:
-    debugger = Debugger(CUT, lambda name, data: None)
+    debugger = Debugger(PARTITIONED, lambda name, data: None)
     debugger.run.finish()
-    later = debugger.run.story.behind(1_500, debugger.run.nodes)
-    lines = recorded_log(later, "n1", 1_600)
+    later = debugger.run.trace.trimmed_to(1_500, debugger.run.nodes)
+    lines = describe_recorded_log(later, "n1", 1_600)
     assert any(UNKNOWN in line and "term ?" in line for line in lines)
     assert "put" in lines[-1] or "time" in lines[-1]

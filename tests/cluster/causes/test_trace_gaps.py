@@ -6,17 +6,17 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.causes import claims
-from cluster.causes.reader import NotReached, Reader
+from cluster.causes.reader import NotReached, ReadOnlyDebugger
 from cluster.causes.recorded_run import RecordedRun
 from cluster.causes.story import Gap
 from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CommandDone, ProcessChanged
-from cluster.telemetry.reports import event_of
+from cluster.telemetry.reports import to_telemetry_event
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD, START, GapCause
-from tests.cluster.causes.reported import BEGAN, events, note_of
-from tests.cluster.causes.runs import leaders, played
+from tests.cluster.causes.reported import START_US, events, note_of
+from tests.cluster.causes.runs import election_wins, traced_run
 from tests.cluster.telemetry.happened import opened
 
 CALM = Setup(seed=4, nodes=3, calm=True, clients=2, faults=(), steps=2_000)
@@ -26,14 +26,14 @@ class Recording:
     """The calm run as a lab would record it. Tests choose which of its steps the nodes report."""
 
     def __init__(self):
-        self.real = played(CALM)[0]
-        self.leader = leaders(self.real)[0].node
-        self.run = RecordedRun(opened(BEGAN, nodes=CALM.members), over=True)
+        self.real = traced_run(CALM)[0]
+        self.leader = election_wins(self.real)[0].node
+        self.run = RecordedRun(opened(START_US, nodes=CALM.members), over=True)
         for event in events(self.real):
-            self.run.event(event)
+            self.run.add_event(event)
 
     def at_us(self, step):
-        return BEGAN + self.real.since(step)[0].at_us
+        return START_US + self.real.since(step)[0].at_us
 
     def commit_at(self, step):
         return self.real.number(self.leader, "commit", step)
@@ -42,24 +42,24 @@ class Recording:
         for turn in self.real.reconfigurations:
             for report in turn.reports:
                 if isinstance(report, MembershipChanged):
-                    self.run.event(event_of(turn.node, BEGAN + turn.at_us, report))
+                    self.run.add_event(to_telemetry_event(turn.node, START_US + turn.at_us, report))
 
     def start_tracing(self, step):
         for node in CALM.members:
             fields = tuple(self.real.value(node, field, step) for field in FIELDS)
-            self.run.reports(
-                node, encode_turn_reports([turn_note(self.at_us(step), self.at_us(step) - BEGAN, RECORD, fields)])
+            self.run.add_reports(
+                node, encode_turn_reports([turn_note(self.at_us(step), self.at_us(step) - START_US, RECORD, fields)])
             )
 
     def report(self, after, until, missed=0):
         for turn in self.real.since(after):
             if turn.step <= until:
-                self.run.reports(turn.node, encode_turn_reports([note_of(turn, self.real)]), missed)
+                self.run.add_reports(turn.node, encode_turn_reports([note_of(turn, self.real)]), missed)
                 missed = 0
 
     def ask(self, line):
         self.run.settle(1 << 60)
-        reader = Reader(self.run, lambda name, data: None)
+        reader = ReadOnlyDebugger(self.run, lambda name, data: None)
         reader.answer("to end")
         return [reason.claim for reason in reader.answer(line).reasons]
 
@@ -110,7 +110,9 @@ def test_start_from_an_earlier_data_directory_is_a_gap():
         "durable_index": 45,
         "first_index": 41,
     }
-    recording.run.reports("n1", encode_turn_reports([turn_note(BEGAN + 5, 5, START, tuple(map(state.get, FIELDS)))]))
+    recording.run.add_reports(
+        "n1", encode_turn_reports([turn_note(START_US + 5, 5, START, tuple(map(state.get, FIELDS)))])
+    )
     learned, *_, gap = recording.ask("why commit 30 of n1")
     assert (learned.source, learned.term, gap.cause) == (claims.EntrySource.DISK, 0, GapCause.BEFORE_TRACE)
     uncommitted, gap = recording.ask("why commit 45 of n1")
@@ -124,7 +126,7 @@ def test_dropped_reports_are_not_attributed_to_the_next_turn():
     for node in CALM.members:
         claim = recording.ask(f"why commit {recording.commit_at(1_000)} of {node}")[0]
         assert (type(claim), claim.cause) == (claims.CommitNotTraced, GapCause.DROPPED)
-        assert recording.run.story.number(node, "commit", recording.run.played) == recording.real.number(
+        assert recording.run.trace.number(node, "commit", recording.run.steps_available) == recording.real.number(
             node, "commit", 2_000
         )
     assert recording.ask(f"why commit {recording.commit_at(500)}")[0].quorum.reached
@@ -134,11 +136,11 @@ def test_message_received_in_a_gap_is_neither_lost_nor_in_flight():
     recording = Recording()
     last = next(turn for turn in recording.real.since(800) if turn.sent and turn.node == recording.leader)
     recording.report(0, last.step)
-    recording.run.event(CommandDone(BEGAN + last.at_us + 1, "me", 1, "messages off", True, "any text"))
+    recording.run.add_event(CommandDone(START_US + last.at_us + 1, "me", 1, "messages off", True, "any text"))
     receiver = last.sent[0].receiver
-    recording.run.event(ProcessChanged(recording.at_us(1_500), receiver, "down", 7, 1, "SIGKILL"))
+    recording.run.add_event(ProcessChanged(recording.at_us(1_500), receiver, "down", 7, 1, "SIGKILL"))
     recording.run.settle(1 << 60)
-    outcome = recording.ask(f"why m{recording.run.story.turns[-1].sent[0].number}")[0]
+    outcome = recording.ask(f"why m{recording.run.trace.turns[-1].sent[0].number}")[0]
     assert (type(outcome), outcome.node, outcome.cause, outcome.until) == (
         claims.TraceIncomplete,
         receiver,
@@ -151,13 +153,13 @@ def test_tracing_turned_off_and_on_again_leaves_a_gap():
     recording = Recording()
     recording.report(0, 800)
     off = CommandDone(recording.at_us(800), "me", 1, "messages off", True, "any text")
-    recording.run.event(off)
-    recording.run.event(replace(off, at_us=recording.at_us(1_500), ok=False))
+    recording.run.add_event(off)
+    recording.run.add_event(replace(off, at_us=recording.at_us(1_500), ok=False))
     recording.start_tracing(1_200)
     recording.report(1_200, 2_000)
     claim = recording.ask(f"why commit {recording.commit_at(1_000)}")[0]
     assert (type(claim), claim.cause) == (claims.CommitNotTraced, GapCause.TRACING_OFF)
-    assert recording.run.story.gap_at(recording.leader, recording.run.played) is None
+    assert recording.run.trace.gap_at(recording.leader, recording.run.steps_available) is None
 
 
 def test_forgetting_old_steps_keeps_later_gaps():
@@ -165,8 +167,8 @@ def test_forgetting_old_steps_keeps_later_gaps():
     recording.report(0, 800)
     recording.report(1_200, 2_000, missed=1)
     recording.run.settle(1 << 60)
-    story = recording.run.story
+    story = recording.run.trace
     gap = story.gap(recording.leader, 0, story.steps)
-    later = story.behind(300, CALM.members)
+    later = story.trimmed_to(300, CALM.members)
     assert later.gap(recording.leader, 300, story.steps) == gap
     assert later.gap(recording.leader, 0, 300) == Gap(recording.leader, GapCause.BEFORE_TRACE, 0, 300)

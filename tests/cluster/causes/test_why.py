@@ -7,15 +7,15 @@ import pytest
 
 from cluster.causes import claims
 from cluster.causes.commitment import why_committed
-from cluster.causes.entries import held
-from cluster.causes.lines import read
+from cluster.causes.entries import entries_held_at
+from cluster.causes.lines import parse_command
 from cluster.causes.observations import effects_of
-from cluster.causes.questions import how_it_stands, why_newest, written
-from cluster.causes.reasons import REASONS_MAX, reasons_of, shortened
-from cluster.causes.refusals import RULES, why_refused
+from cluster.causes.questions import describe_nodes, why_newest, writes_submitted_at
+from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
+from cluster.causes.refusals import RULES, why_vote_rejected
 from cluster.causes.rendering import render
-from cluster.causes.story import Story
-from cluster.causes.why import cause, why_message, why_step
+from cluster.causes.story import RunTrace
+from cluster.causes.why import direct_cause, why_message, why_step
 from cluster.core.raft.ready import MembershipChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -31,7 +31,7 @@ from cluster.telemetry.turns import (
     GapCause,
     Turn,
 )
-from tests.cluster.causes.runs import CUT, leaders, played
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
 
 def of_type(answer, kind):
@@ -39,14 +39,14 @@ def of_type(answer, kind):
 
 
 def with_schedule(*schedule):
-    return played(msgspec.structs.replace(CUT, schedule=schedule))
+    return traced_run(msgspec.structs.replace(PARTITIONED, schedule=schedule))
 
 
-def first_step_down(story: Story) -> Turn:
+def first_step_down(story: RunTrace) -> Turn:
     return next(turn for turn in story.turns if (role := effects_of(turn).role) is not None and role.before == "leader")
 
 
-def commits(story: Story) -> list[Turn]:
+def commits(story: RunTrace) -> list[Turn]:
     return [turn for turn in story.turns if effects_of(turn).commit is not None]
 
 
@@ -59,8 +59,8 @@ def counts(claim):
 
 
 def test_election_is_explained_by_votes_timer_and_partition():
-    story, _ = played(CUT)
-    first, second = leaders(story)
+    story, _ = traced_run(PARTITIONED)
+    first, second = election_wins(story)
     answer = why_step(story, second.step)
     assert [type(claim) for claim in answer] == [
         claims.Handled,
@@ -81,7 +81,7 @@ def test_election_is_explained_by_votes_timer_and_partition():
 
 
 def test_duplicate_votes_are_marked():
-    story, _ = played(Setup(seed=110, steps=6_000))
+    story, _ = traced_run(Setup(seed=110, steps=6_000))
     votes = [
         claim for claim in of_type(why_step(story, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE
     ]
@@ -94,10 +94,10 @@ def test_duplicate_votes_are_marked():
 
 
 def test_direct_cause_of_a_vote_is_its_request():
-    story, _ = played(CUT)
-    for won in leaders(story):
+    story, _ = traced_run(PARTITIONED)
+    for won in election_wins(story):
         steps = [won]
-        while (back := cause(story, steps[-1])) is not None:
+        while (back := direct_cause(story, steps[-1])) is not None:
             steps.append(next(turn for turn in story.at(back.step) if claims.message_of(back) in (0, turn.trigger)))
         candidate = won.node
         assert [(turn.node, turn.took) for turn in steps[:3]] == [
@@ -109,18 +109,18 @@ def test_direct_cause_of_a_vote_is_its_request():
 
 
 def test_unrecorded_loss_is_not_claimed():
-    whole, _ = played(CUT)
-    story = Story()
-    for record in sorted([*whole.turns, *whole.happenings], key=lambda record: record.step):
+    whole, _ = traced_run(PARTITIONED)
+    story = RunTrace()
+    for record in sorted([*whole.turns, *whole.events], key=lambda record: record.step):
         story.add(record)
-    answer = why_step(story, leaders(story)[1].step)
+    answer = why_step(story, election_wins(story)[1].step)
     assert of_type(answer, claims.TimerReset)
     assert not of_type(answer, claims.TrafficLost | claims.FaultStarted)
 
 
 def test_election_after_a_crash_names_the_crash():
     story, _ = with_schedule("at 1 crash leader for 2s")
-    first, second = leaders(story)[:2]
+    first, second = election_wins(story)[:2]
     answer = why_step(story, second.step)
     assert [(claim.node, claim.state) for claim in of_type(answer, claims.ProcessStateChanged)] == [
         (first.node, "down")
@@ -129,16 +129,16 @@ def test_election_after_a_crash_names_the_crash():
 
 
 def test_step_down_lists_the_silent_peers():
-    story, _ = played(CUT)
+    story, _ = traced_run(PARTITIONED)
     answer = why_step(story, first_step_down(story).step)
-    assert (answer[0].node, answer[0].effects.role.cause.code) == (leaders(story)[0].node, RoleEvent.QUORUM_LOST)
+    assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(story)[0].node, RoleEvent.QUORUM_LOST)
     silent = of_type(answer, claims.PeerSilent)
     assert [[(losses.cause, losses.fault) for losses in claim.losses] for claim in silent] == [[("cut", 1)]] * 3
 
 
 def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
-    story, _ = played(Setup(seed=22, steps=7_000))
-    first, second = leaders(story)
+    story, _ = traced_run(Setup(seed=22, steps=7_000))
+    first, second = election_wins(story)
     answer = why_step(story, second.step)
     (reset,) = of_type(answer, claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
@@ -160,7 +160,7 @@ def test_clock_jump_is_named_when_no_message_was_lost():
 
 def test_leadership_transfer_ends_with_the_command():
     story, _ = with_schedule("at 1 transfer followers.1")
-    first, second = leaders(story)
+    first, second = election_wins(story)
     command = why_step(story, second.step)[-1]
     assert (command.node, command.input) == (first.node, claims.OperatorInput("transfer", second.node))
 
@@ -184,10 +184,10 @@ def test_every_rejecting_rule_has_a_field():
 
 @pytest.mark.parametrize("seed", range(40, 46))
 def test_rejection_leads_to_the_change_that_its_rule_read(seed):
-    story, _ = played(Setup(seed=seed, steps=3_000))
+    story, _ = traced_run(Setup(seed=seed, steps=3_000))
     for turn in story.turns:
         if any(isinstance(report, VoteDecided) and not report.granted for report in turn.reports):
-            rejected, changed = why_refused(story, (turn.node,), turn.step)
+            rejected, changed = why_vote_rejected(story, (turn.node,), turn.step)
             assert rejected.step == turn.step
             assert any(
                 one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in story.at(changed.step)
@@ -198,10 +198,10 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
 
 
 def test_entry_behind_a_partition_lists_each_follower():
-    story, course = played(CUT)
-    old = leaders(story)[0].node
+    story, course = traced_run(PARTITIONED)
+    old = election_wins(story)[0].node
     index = next(turn for turn in story.turns if turn.node == old and turn.cut is not None).cut[0]
-    healed = next(one.step for one in story.happenings if isinstance(one.event, FaultEnded))
+    healed = next(one.step for one in story.events if isinstance(one.event, FaultEnded))
     answer = why_committed(story, old, index, healed)
     assert (
         render(answer[0])
@@ -221,7 +221,7 @@ def test_entry_behind_a_partition_lists_each_follower():
 
 
 def test_rejected_append_is_not_reported_as_replicated():
-    story, _ = played(Setup(seed=109, steps=6_000))
+    story, _ = traced_run(Setup(seed=109, steps=6_000))
     answer = why_committed(story, "n4", 10, 1_754)
     assert not of_type(answer, claims.EntryReplicated)
     (rejected,) = of_type(answer, claims.EntryRejected)
@@ -230,8 +230,8 @@ def test_rejected_append_is_not_reported_as_replicated():
 
 
 def test_commit_lists_its_quorum_and_acknowledgements():
-    story, course = played(CUT)
-    first = leaders(story)[0].node
+    story, course = traced_run(PARTITIONED)
+    first = election_wins(story)[0].node
     committed, *acknowledgements = why_committed(story, first, 3, course.world.steps)
     assert (committed.node, committed.term, counts(committed)) == (first, 1, [(5, 5, 3)])
     assert [claim.input.message.kind for claim in acknowledgements] == ["AppendResponse"] * 2
@@ -240,7 +240,7 @@ def test_commit_lists_its_quorum_and_acknowledgements():
 
 def test_joint_configuration_counts_both_majorities():
     story, course = with_schedule("at 1 remove followers.3,followers.4")
-    leader = leaders(story)[0].node
+    leader = election_wins(story)[0].node
     reports = [
         report for turn in story.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)
     ]
@@ -255,17 +255,19 @@ def test_joint_configuration_counts_both_majorities():
 def test_commit_is_counted_in_the_configuration_of_its_time():
     """A paused follower learns of an old commit after two voters have been removed."""
     story, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
-    paused = next(one.step for one in story.happenings if getattr(one.event, "state", "") == "paused")
+    paused = next(one.step for one in story.events if getattr(one.event, "state", "") == "paused")
     answer = why_committed(story, "n2", story.number("n2", "last_index", paused) + 1, course.world.steps)
     (committed,) = of_type(answer, claims.EntryCommitted)
     shrunk = story.reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
-    assert [each.voters for each in committed.quorum.sets] == [CUT.members]
+    assert [each.voters for each in committed.quorum.sets] == [PARTITIONED.members]
     assert committed.quorum.reached
 
 
 def test_commit_without_a_quorum_is_flagged():
-    story, _ = played(Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",)))
+    story, _ = traced_run(
+        Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
+    )
     answers = [why_committed(story, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(story)]
     unsafe = [claim for claim in of_type(answers, claims.EntryCommitted) if claim.quorum.missed]
     assert [(2, 5, 3)] in map(counts, unsafe)
@@ -274,11 +276,11 @@ def test_commit_without_a_quorum_is_flagged():
 
 @pytest.mark.parametrize("seed", range(60, 66))
 def test_entry_has_the_term_of_the_real_log(seed):
-    story, course = played(Setup(seed=seed, steps=3_000))
+    story, course = traced_run(Setup(seed=seed, steps=3_000))
     for node, host in course.world.hosts.items():
         log = host.replica.raft.log
         for index in range(log.first_index, log.last_index + 1, 3):
-            present = held(story, node, index, course.world.steps)[-1]
+            present = entries_held_at(story, node, index, course.world.steps)[-1]
             assert (present.term, present.gone) == (log.term_at(index), None)
 
 
@@ -287,7 +289,7 @@ def test_entry_has_the_term_of_the_real_log(seed):
 
 def test_write_is_reported_as_completed_or_overtaken_by_a_crash():
     story, course = with_schedule("at 1 disk all hang for 2s", "at 1.5 crash all for 100ms")
-    writes = [claim for step in range(course.world.steps) for claim in written(story, step)]
+    writes = [claim for step in range(course.world.steps) for claim in writes_submitted_at(story, step)]
     assert {(claim.synced_step is None, claim.crashed_step is None) for claim in writes} >= {
         (False, True),
         (True, False),
@@ -295,20 +297,20 @@ def test_write_is_reported_as_completed_or_overtaken_by_a_crash():
 
 
 def test_status_of_an_isolated_leader_lists_the_silent_peers():
-    story, _ = played(CUT)
-    first = leaders(story)[0].node
-    cut = next(one.step for one in story.happenings if one.event.at_us == 10**6)
-    answer = how_it_stands(story, [first], first_step_down(story).step - 1)
+    story, _ = traced_run(PARTITIONED)
+    first = election_wins(story)[0].node
+    cut = next(one.step for one in story.events if one.event.at_us == 10**6)
+    answer = describe_nodes(story, [first], first_step_down(story).step - 1)
     assert (answer[0].node, answer[0].role, answer[0].term) == (first, "leader", 1)
     assert len(of_type(answer, claims.PeerSilent)) == 3
-    assert not of_type(how_it_stands(story, [first], cut), claims.PeerSilent)
+    assert not of_type(describe_nodes(story, [first], cut), claims.PeerSilent)
 
 
 @pytest.mark.parametrize("seed", range(8))
 def test_every_chain_is_short_and_goes_back_in_time(seed):
-    story, course = played(Setup(seed=seed, steps=2_000))
+    story, course = traced_run(Setup(seed=seed, steps=2_000))
     for step in range(0, course.world.steps, 7):
-        reasons = reasons_of(why_step(story, step))
+        reasons = render_reasons(why_step(story, step))
         assert len(reasons) <= REASONS_MAX
         assert all(reason.step <= step for reason in reasons)
         assert all(reason.message == 0 or story.message(reason.message) is not None for reason in reasons)
@@ -317,21 +319,21 @@ def test_every_chain_is_short_and_goes_back_in_time(seed):
 def test_shortening_keeps_every_claim_and_never_hides_a_gap():
     gap = claims.TraceIncomplete(5, "n1", GapCause.DROPPED, 1, 5)
     chain = [claims.FaultStopped(step, step, "expired") for step in range(30)]
-    short = shortened([*chain[:15], gap, *chain[15:]])
+    short = shorten_chain([*chain[:15], gap, *chain[15:]])
     (omitted,) = of_type(short, claims.Omitted)
     assert short == [*chain[:8], omitted, gap, *chain[-7:]]
     assert list(omitted.claims) == chain[8:-7]
 
 
 def test_lost_message_names_its_fault():
-    story, _ = played(CUT)
+    story, _ = traced_run(PARTITIONED)
     lost, fault, *_ = why_message(story, story.losses[0].number)
     assert (lost.cause, lost.fault, fault.fault) == ("cut", 1, 1)
     assert why_message(story, 10**9) == []
 
 
 def test_pattern_question_explains_the_newest_match():
-    story, course = played(CUT)
-    pattern = read("why role leader").pattern
-    assert why_newest(story, pattern, CUT.members, course.world.steps)[0].step == leaders(story)[-1].step
-    assert why_newest(story, pattern, CUT.members, 1) == []
+    story, course = traced_run(PARTITIONED)
+    pattern = parse_command("why role leader").pattern
+    assert why_newest(story, pattern, PARTITIONED.members, course.world.steps)[0].step == election_wins(story)[-1].step
+    assert why_newest(story, pattern, PARTITIONED.members, 1) == []

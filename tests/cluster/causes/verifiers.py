@@ -9,7 +9,15 @@ from cluster.causes import claims
 from cluster.causes.claims import EntrySource, Obstacle, Rejection, Removal
 from cluster.core.effects import FromClient, FromClients, FromPeer, Met, Order
 from cluster.core.kv.ops import InSession
-from cluster.core.raft.messages import Append, Appended, Install, Installing, RequestVote, TimeoutNow, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
 from cluster.core.raft.ready import Froze, Persisted, Tick
 from cluster.core.raft.reasons import VoteRule
 from cluster.core.raft.roles import RoleEvent
@@ -18,10 +26,10 @@ from tests.cluster.causes.ground_truth import GroundTruth
 
 VERIFIERS = {}
 _KINDS = {
-    Append: ("AppendEntries", "Heartbeat"),
-    Appended: ("AppendResponse", "HeartbeatResponse"),
-    Install: ("InstallSnapshot",),
-    Installing: ("SnapshotResponse",),
+    AppendEntries: ("AppendEntries", "Heartbeat"),
+    AppendEntriesResponse: ("AppendResponse", "HeartbeatResponse"),
+    InstallSnapshot: ("InstallSnapshot",),
+    InstallSnapshotResponse: ("SnapshotResponse",),
     TimeoutNow: ("TimeoutNow",),
 }
 
@@ -91,7 +99,7 @@ def real_message(facts, number):
 
 
 def is_raft(message):
-    return isinstance(message.payload, (RequestVote, Vote, *_KINDS))
+    return isinstance(message.payload, (RequestVote, RequestVoteResponse, *_KINDS))
 
 
 def check_summary(summary, message):
@@ -99,12 +107,12 @@ def check_summary(summary, message):
     require_equal((summary.sender, summary.receiver), (message.sender, message.receiver), "the route")
     if isinstance(payload, RequestVote):
         kinds = ("PreVote" if payload.pre else "RequestVote",)
-    elif isinstance(payload, Vote):
+    elif isinstance(payload, RequestVoteResponse):
         kinds = ("PreVoteResponse" if payload.pre else "VoteResponse",)
     else:
         kinds = _KINDS.get(type(payload), ("Gossip",))
     require(summary.kind in kinds, f"the kind is one of {kinds}")
-    has_entries = isinstance(payload, Append) and bool(payload.entries)
+    has_entries = isinstance(payload, AppendEntries) and bool(payload.entries)
     real = {
         "term": payload.term if is_raft(message) else 0,
         "candidate_log": (payload.last_index, payload.last_term) if isinstance(payload, RequestVote) else None,
@@ -113,7 +121,7 @@ def check_summary(summary, message):
         "commit": getattr(payload, "commit", None),
         "accepted": getattr(payload, "accepted", None),
         "match_index": getattr(payload, "match_index", None),
-        "snapshot_index": payload.index if isinstance(payload, Install) else None,
+        "snapshot_index": payload.index if isinstance(payload, InstallSnapshot) else None,
     }
     require_equal({name: getattr(summary, name) for name in real}, real, "the content")
 
@@ -212,7 +220,7 @@ def verify_peer_silent(claim, facts):
         for one in truth.messages.values()
         if {one.sender, one.receiver} == {claim.node, claim.peer} and is_raft(one)
     ]
-    period = [one for one in between if claim.step <= one.turn.step <= claim.until]
+    period = [one for one in between if claim.step <= one.try_acquire_or_renew.step <= claim.until]
     real_lost = {one.id for one in period if one.lost_step is not None and one.lost_step <= claim.until}
     real_pending = {one.id for one in period if one.is_pending_after(claim.until)}
     for claimed, real, what in ((lost, real_lost, "lost"), (pending, real_pending, "pending")):
@@ -250,7 +258,9 @@ def check_input(claimed, turn, facts):
         case claims.MessageInput():
             message = check_received(claimed.message.id, claimed.message.sender, turn, facts)
             check_summary(claimed.message, message)
-            rejections = [reply for reply in turn.replies if isinstance(reply, Appended) and not reply.accepted]
+            rejections = [
+                reply for reply in turn.replies if isinstance(reply, AppendEntriesResponse) and not reply.accepted
+            ]
             require(rejections or not claimed.rejected, "the node rejected nothing")
             if claimed.duplicate_of:
                 original = real_message(facts, claimed.duplicate_of)
@@ -284,7 +294,7 @@ def check_input(claimed, turn, facts):
 
 def truncation_of(turn):
     """Return the range of entries that an AppendEntries replaced, or None."""
-    if not isinstance(turn.input, FromPeer) or not isinstance(turn.input.message, Append):
+    if not isinstance(turn.input, FromPeer) or not isinstance(turn.input.message, AppendEntries):
         return None
     old = turn.before
     first = next(
@@ -356,7 +366,7 @@ def check_effects(claimed, turn):
     votes = [
         (turn.input.sender, reply.pre, reply.granted)
         for reply in turn.replies
-        if is_request and isinstance(reply, Vote)
+        if is_request and isinstance(reply, RequestVoteResponse)
     ]
     require_equal([(vote.candidate, vote.pre, vote.granted) for vote in claimed.votes], votes, "the votes")
     for vote in claimed.votes:
@@ -443,7 +453,8 @@ def verify_vote_rejected(claim, facts):
         require(isinstance(request, RequestVote), "the message was no vote request")
         require_equal((claim.term, claim.pre), (request.term, request.pre), "the request")
         require(
-            any(isinstance(reply, Vote) and not reply.granted for reply in turn.replies), "the node did not reject it"
+            any(isinstance(reply, RequestVoteResponse) and not reply.granted for reply in turn.replies),
+            "the node did not reject it",
         )
         check_vote_cause(claim.cause, turn)
 
@@ -554,7 +565,7 @@ def source_of(turn):
         return EntrySource.DISK
     if turn.installed_snapshot:
         return EntrySource.SNAPSHOT
-    from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, Append | Install)
+    from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, AppendEntries | InstallSnapshot)
     return EntrySource.LEADER if from_leader else EntrySource.PROPOSAL
 
 
@@ -637,7 +648,7 @@ def check_carries_entry(claim, message):
     append = message.payload
     require_equal(claim.node, message.receiver, "the receiver")
     require(
-        isinstance(append, Append) and 0 < claim.index - append.prev_index <= len(append.entries),
+        isinstance(append, AppendEntries) and 0 < claim.index - append.prev_index <= len(append.entries),
         "the message lacks the entry",
     )
     require_equal(claim.term, append.entries[claim.index - append.prev_index - 1].term, "the term of the entry")
@@ -648,7 +659,7 @@ def reception_of_entry(claim, facts):
     message = real_message(facts, claim.message)
     check_carries_entry(claim, message)
     require(message.received is not None and message.received.step == claim.step, "the message did not arrive then")
-    replies = [reply for reply in message.received.replies if isinstance(reply, Appended)]
+    replies = [reply for reply in message.received.replies if isinstance(reply, AppendEntriesResponse)]
     require(len(replies) == 1, "the node did not reply")
     return message.received, replies[0]
 

@@ -74,7 +74,7 @@ def first_inexplicable(lines: list[HistoryLine], first: Value = None) -> int | N
     return None
 
 
-def scattered(dice: random.Random, operations: int, processes: int, values: list[str]) -> list[HistoryLine]:
+def random_history(dice: random.Random, operations: int, processes: int, values: list[str]) -> list[HistoryLine]:
     """Generate operations with arbitrary results. Most such histories are not linearizable, but many are."""
     lines: list[HistoryLine] = []
     open_: dict[int, tuple[str, tuple[Value, ...]]] = {}
@@ -122,10 +122,10 @@ def small_histories(draw: Any) -> list[HistoryLine]:
     """Up to nine operations of up to four processes over up to three values."""
     dice = random.Random(draw(st.integers(0, 2**32)))
     values = ["a", "b", "c"][: draw(st.integers(1, 3))]
-    return scattered(dice, draw(st.integers(2, 9)), draw(st.integers(2, 4)), values)
+    return random_history(dice, draw(st.integers(2, 9)), draw(st.integers(2, 4)), values)
 
 
-class TrueRegisters:
+class CorrectRegisters:
     """Correct registers. `values` limits the distinct values and disables CAS; by default every value is unique."""
 
     def __init__(self, seed: int, clients: int, keys: int, unknown: float = 0.0, values: int = 0) -> None:
@@ -197,7 +197,7 @@ class TrueRegisters:
         self.lines.append(HistoryLine(process, kind, f, key, value, self.now, f"n{process % 5 + 1}"))
 
 
-def all_at_once(
+def concurrent_history(
     dice: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]
 ) -> list[HistoryLine]:
     """Generate fully concurrent operations on one correct register. `shares` weights read, write and CAS."""

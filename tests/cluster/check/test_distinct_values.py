@@ -7,23 +7,23 @@ import random
 import pytest
 
 from cluster.check import distinct_values
-from cluster.check.distinct_values import is_plainly_linearizable
-from cluster.check.operations import operations_of_entries
+from cluster.check.distinct_values import prove_linearizable
+from cluster.check.operations import build_operations
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories
-from tests.cluster.check.histories import TrueRegisters, scattered, with_distinct_writes
+from tests.cluster.check.histories import CorrectRegisters, random_history, with_distinct_writes
 from tests.cluster.check.test_judge import entries, judged
 from tests.marks import interpreted
 
 
 def looked(lines: list[HistoryLine]) -> bool:
-    (operations,) = operations_of_entries(entries(lines)).by_key.values()
-    return is_plainly_linearizable(operations, None)
+    (operations,) = build_operations(entries(lines)).by_key.values()
+    return prove_linearizable(operations, None)
 
 
 def drawn(seed: int) -> list[HistoryLine]:
     dice = random.Random(seed)
-    return with_distinct_writes(dice, scattered(dice, dice.randrange(2, 9), dice.randrange(2, 5), ["a"]))
+    return with_distinct_writes(dice, random_history(dice, dice.randrange(2, 9), dice.randrange(2, 5), ["a"]))
 
 
 def test_fast_path_matches_brute_force() -> None:
@@ -54,6 +54,6 @@ def test_fast_path_declines_duplicate_values() -> None:
 
 
 def test_long_history_costs_one_step_per_operation() -> None:
-    lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(2_000)
+    lines = CorrectRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(2_000)
     judgement = judged(lines)
     assert (judgement.verdict, judgement.steps) == ("linearizable", sum(line.kind == "invoke" for line in lines))

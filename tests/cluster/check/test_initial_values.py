@@ -11,12 +11,12 @@ import pytest
 from cluster.check import judge as judging
 from cluster.check.formats import read
 from cluster.check.initial_values import UNSTATED
-from cluster.check.judge import Judgement, judge
-from cluster.check.operations import operations_of_entries
-from cluster.check.witness import witness
+from cluster.check.judge import HistoryResult, check_history
+from cluster.check.operations import build_operations
+from cluster.check.witness import build_witness
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
-from tests.cluster.check.histories import scattered
+from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store
 from tests.cluster.check.test_judge import entries, places
 from tests.cluster.check.test_witness import proves
@@ -26,14 +26,14 @@ from tests.marks import exhaustive_except
 @pytest.fixture(params=["quick", "patient"])
 def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> str:
     """Select the register checker or the depth-first search, which must agree."""
-    monkeypatch.setattr(judging, "is_plainly_linearizable", lambda operations, start: False)
+    monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
     if request.param == "patient":
-        monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
+        monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     return str(request.param)
 
 
-def unstated(lines: list[HistoryLine]) -> Judgement:
-    return judge(operations_of_entries(entries(lines)), initial=UNSTATED)
+def unstated(lines: list[HistoryLine]) -> HistoryResult:
+    return check_history(build_operations(entries(lines)), initial=UNSTATED)
 
 
 def tried(lines: list[HistoryLine], value: str) -> bool:
@@ -76,7 +76,7 @@ def test_registers_match_brute_force_for_any_initial_value(who: str, seeds: int)
     for seed in range(seeds):
         dice = random.Random(seed)
         values = list("abc")[: dice.randrange(1, 4)]
-        lines = scattered(dice, dice.randrange(2, 9), dice.randrange(2, 5), values)
+        lines = random_history(dice, dice.randrange(2, 9), dice.randrange(2, 5), values)
         verdict, detail = expected(lines, values)
         judgement = unstated(lines)
         assert judgement.verdict == verdict, seed
@@ -109,7 +109,7 @@ def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) 
         if dice.random() < 0.6:
             store.state = "<0>" if isinstance(empty, str) else [0]
         records = store.run(dice.randrange(2, 8), dice.randrange(2, 4))
-        judgement = judge(operations_of_entries(read(objects.text(records))), initial=UNSTATED)
+        judgement = check_history(build_operations(read(objects.text(records))), initial=UNSTATED)
         firsts = beginnings(records, empty)
         if objects.linearizable(records, empty):
             wanted = "linearizable" if any(r["type"] == "ok" for r in records) else "unknown"
@@ -134,10 +134,12 @@ def test_witness_proves_its_violation_from_its_initial_value(seeds: int) -> None
     found = 0
     for seed in range(seeds):
         dice = random.Random(seed)
-        operations = operations_of_entries(
-            entries(scattered(dice, dice.randrange(2, 12), dice.randrange(2, 6), list("abc")[: dice.randrange(1, 4)]))
+        operations = build_operations(
+            entries(
+                random_history(dice, dice.randrange(2, 12), dice.randrange(2, 6), list("abc")[: dice.randrange(1, 4)])
+            )
         )
-        for finding in judge(operations, initial=UNSTATED).findings:
-            assert proves(witness(finding, operations.by_key[finding.key])), seed
+        for finding in check_history(operations, initial=UNSTATED).findings:
+            assert proves(build_witness(finding, operations.by_key[finding.key])), seed
             found += 1
     assert found > seeds // 4

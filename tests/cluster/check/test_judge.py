@@ -14,11 +14,11 @@ from cluster.check import excerpt, orders, register
 from cluster.check import judge as judging
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.judge import Judgement, judge
-from cluster.check.operations import operations_of_entries
+from cluster.check.judge import HistoryResult, check_history
+from cluster.check.operations import build_operations
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
-from tests.cluster.check.histories import TrueRegisters, all_at_once, scattered, small_histories
+from tests.cluster.check.histories import CorrectRegisters, concurrent_history, random_history, small_histories
 from tests.cluster.check.objects import Record, Store
 from tests.cluster.examples import scaled_examples
 from tests.marks import exhaustive_except, interpreted
@@ -36,22 +36,22 @@ def entries(lines: list[HistoryLine]) -> list[HistoryEntry]:
     ]
 
 
-def judged(lines: list[HistoryLine], steps: int = judging.STEPS_MAX) -> Judgement:
-    return judge(operations_of_entries(entries(lines)), steps)
+def judged(lines: list[HistoryLine], steps: int = judging.STEPS_MAX) -> HistoryResult:
+    return check_history(build_operations(entries(lines)), steps)
 
 
-def judged_records(records: list[Record], steps: int = judging.STEPS_MAX) -> Judgement:
-    return judge(operations_of_entries(read(objects.text(records))), steps)
+def judged_records(records: list[Record], steps: int = judging.STEPS_MAX) -> HistoryResult:
+    return check_history(build_operations(read(objects.text(records))), steps)
 
 
-def places(judgement: Judgement) -> list[int]:
+def places(judgement: HistoryResult) -> list[int]:
     return [finding.place for finding in judgement.findings]
 
 
 @pytest.fixture
 def step_by_step(monkeypatch: pytest.MonkeyPatch) -> None:
     """Disable the fast test for distinct values, so that every history reaches the full checkers."""
-    monkeypatch.setattr(judging, "is_plainly_linearizable", lambda operations, start: False)
+    monkeypatch.setattr(judging, "prove_linearizable", lambda operations, start: False)
 
 
 @pytest.fixture(params=["quick", "thrifty", "patient"])
@@ -61,7 +61,7 @@ def who(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, step_by
         for name in ("THRIFTY_CONFIGS", "THRIFTY_UNKNOWNS"):
             monkeypatch.setattr(register, name, 1)
     if request.param == "patient":
-        monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
+        monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     return str(request.param)
 
 
@@ -84,7 +84,7 @@ def test_wider_register_histories_match_brute_force(who: str, seeds: int) -> Non
     found = 0
     for seed in range(seeds):
         dice = random.Random(seed)
-        lines = scattered(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         expected = histories.first_inexplicable(lines)
         found += expected is not None
         assert places(judged(lines)) == ([expected // 1_000] if expected else []), seed
@@ -120,7 +120,7 @@ def test_appendable_objects_match_brute_force_on_fixed_seeds(seeds: int) -> None
 
 @pytest.mark.parametrize("weakened", ["_unseen", "_is_viable"])
 def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orders.Linearizations, weakened, lambda self, *_: weakened == "_is_viable")
+    monkeypatch.setattr(orders.LinearizationGraph, weakened, lambda self, *_: weakened == "_is_viable")
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
         expected = objects.first_inexplicable(records, empty)
@@ -133,7 +133,7 @@ def test_pruning_does_not_change_the_verdict(weakened: str, monkeypatch: pytest.
     [("_unseen", lambda self, state, first: state is not None), ("_is_viable", lambda self, node: node[0] is None)],
 )
 def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(orders.Linearizations, broken, planted)
+    monkeypatch.setattr(orders.LinearizationGraph, broken, planted)
     wrong = 0
     for seed in range(300):
         records, empty = scattered_objects(random.Random(seed))
@@ -145,7 +145,7 @@ def test_unsound_pruning_is_detected(broken: str, planted: Any, monkeypatch: pyt
 # ---- literal key-value histories -------------------------------------------------------------------------------------
 
 
-def kv(text: str) -> Judgement:
+def kv(text: str) -> HistoryResult:
     """Parse one `process kind f value` record per line, all on one key."""
     records = []
     for line in text.strip().splitlines():
@@ -154,7 +154,7 @@ def kv(text: str) -> Judgement:
             f'{{"type": "{kind}", "process": {process}, "f": "{f}", "key": "k", '
             f'"value": {value[0] if value else "null"}}}'
         )
-    return judge(operations_of_entries(read("\n".join(records))))
+    return check_history(build_operations(read("\n".join(records))))
 
 
 GOOD_KV = {
@@ -229,7 +229,7 @@ def test_impossible_values_are_malformed(text: str) -> None:
 @pytest.mark.parametrize("values", [[], list("01234")], ids=["unique", "few"])
 def test_150_concurrent_operations(shares: tuple[float, float, float], values: list[str]) -> None:
     for seed in range(3):
-        lines = all_at_once(random.Random(seed), 150, shares, values)
+        lines = concurrent_history(random.Random(seed), 150, shares, values)
         judgement = judged(lines)
         assert (judgement.verdict, judgement.steps < 10_000) == ("linearizable", True), seed
 
@@ -240,7 +240,7 @@ PUT_APPEND_GET = "get get put append append append"
 @pytest.mark.usefixtures("step_by_step")
 def test_step_count_is_independent_of_value_names() -> None:
     """The steps therefore do not depend on hash order either."""
-    lines = TrueRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(600)
+    lines = CorrectRegisters(seed=3, clients=12, keys=1, unknown=0.05).run(600)
     steps = set()
     for prefix in "abcdefgh":
         renamed = [
@@ -266,7 +266,7 @@ def test_long_append_histories_take_few_steps(clients: int) -> None:
 
 
 def test_ten_thousand_operations_on_two_hundred_registers() -> None:
-    lines = TrueRegisters(5, 20, 200, unknown=0.01).run(10_000)
+    lines = CorrectRegisters(5, 20, 200, unknown=0.01).run(10_000)
     assert judged(lines).verdict == "linearizable"
     reads = [n for n, line in enumerate(lines) if line.kind == "ok" and line.f == "read" and n > 15_000]
     key = lines[reads[0]].key
@@ -282,7 +282,7 @@ def test_indeterminate_writes_do_not_compound_the_cost() -> None:
     """Each write could take effect at any time, but most are never observed and the rest only briefly."""
     per_operation = []
     for operations in (2_000, 20_000):
-        lines = TrueRegisters(5, 8, 1, unknown=0.1).run(operations)
+        lines = CorrectRegisters(5, 8, 1, unknown=0.1).run(operations)
         judgement = judged(lines)
         assert judgement.verdict == "linearizable"
         per_operation.append(judgement.steps / operations)
@@ -293,7 +293,7 @@ def test_indeterminate_writes_of_few_values_do_not_compound_the_cost() -> None:
     """Any of the writes may be the source of any later read."""
     per_operation = []
     for operations in (2_000, 20_000):
-        lines = TrueRegisters(5, 6, 1, unknown=0.02, values=5).run(operations)
+        lines = CorrectRegisters(5, 6, 1, unknown=0.02, values=5).run(operations)
         judgement = judged(lines)
         assert judgement.verdict == "linearizable"
         per_operation.append(judgement.steps / operations)
@@ -306,9 +306,9 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
     monkeypatch: pytest.MonkeyPatch, seeds: int
 ) -> None:
     """Any indeterminate write may be the source of a later read, so an exhaustive search never finishes."""
-    monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
+    monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     for seed in range(seeds):
-        lines = TrueRegisters(seed, 6, 1, unknown=0.01).run(2_000)
+        lines = CorrectRegisters(seed, 6, 1, unknown=0.01).run(2_000)
         good = judged(lines)
         reads = [n for n, line in enumerate(lines) if n > 3_600 and line.kind == "ok" and line.f == "read"]
         old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
@@ -322,7 +322,7 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
 @pytest.mark.parametrize("seeds", exhaustive_except([150, 1_000], [150]))
 def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
-    monkeypatch.setattr(judging.RegisterJudge, "hear", lambda self, steps: setattr(self, "state", "unknown"))
+    monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
     for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("TURN_STEPS", 1), ("_EXCERPT", size)):
         monkeypatch.setattr(judging, name, value)
     monkeypatch.setattr(orders, "_SLICE_STEPS", 1)
@@ -330,7 +330,7 @@ def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPa
     for seed in range(202_000, 202_000 + seeds):
         dice = random.Random(seed)
         values = list("abc")[: dice.randrange(1, 4)]
-        lines = scattered(dice, dice.randrange(4, 13), dice.randrange(2, 5), values)
+        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(2, 5), values)
         assert bool(judged(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
 
 
@@ -359,7 +359,7 @@ def test_reaching_a_limit_gives_unknown_with_a_reason() -> None:
     judgement = judged_records(hard("h"), steps=300)
     assert (judgement.verdict, judgement.findings) == ("unknown", ())
     assert judgement.undecided == {'"h"': "search limit of 300 steps reached"}
-    assert judgement.steps < 300 + 2 * judging.TURN_STEPS
+    assert judgement.steps < 300 + 2 * judging.SLICE_STEPS
 
 
 def test_hard_key_does_not_hide_a_violation_on_another() -> None:
@@ -367,7 +367,7 @@ def test_hard_key_does_not_hide_a_violation_on_another() -> None:
     judgement = judged_records(hard_first, steps=50_000)
     assert judgement.verdict == "not-linearizable"
     assert '"k7"' in [finding.key for finding in judgement.findings]
-    assert judgement.steps < 20 * judging.TURN_STEPS, "the hard key had its turns, and no more"
+    assert judgement.steps < 20 * judging.SLICE_STEPS, "the hard key had its turns, and no more"
 
 
 def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -379,9 +379,9 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
     searched = 0
     for seed in range(300):
         dice = random.Random(seed)
-        lines = scattered(dice, 12, 6, list("ab"))
+        lines = random_history(dice, 12, 6, list("ab"))
         expected = histories.first_inexplicable(lines)
-        cases = [judging.KeyTrial("x", operations_of_entries(entries(lines)).by_key['"x"'], grows=False)]
+        cases = [judging.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'], grows=False)]
         judging._run_round_robin(cases, 10_000, lambda: False)
         searched += cases[0].patient
         assert cases[0].state == ("violated" if expected else "ok"), seed
@@ -399,4 +399,4 @@ def test_too_many_overlaps_give_unknown(monkeypatch: pytest.MonkeyPatch) -> None
     ["", '{"type": "invoke", "process": 1, "f": "read"}', '{"type": "info", "process": "nemesis", "f": "start"}'],
 )
 def test_history_without_completions_is_unknown(text: str) -> None:
-    assert judge(operations_of_entries(read(text))).verdict == "unknown"
+    assert check_history(build_operations(read(text))).verdict == "unknown"

@@ -6,12 +6,12 @@ import pytest
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
-from cluster.check.operations import operations_of_entries
+from cluster.check.operations import build_operations
 
 
 def keys(*maps: str) -> dict[str, list[tuple[str, str | None, str | None]]]:
     """Return `(f, expected, value)` by key for a history in shorthand."""
-    operations = operations_of_entries(read("\n".join(f"{{{one}}}" for one in maps)))
+    operations = build_operations(read("\n".join(f"{{{one}}}" for one in maps)))
     return {key: [(o.f, o.expect, o.value) for o in own] for key, own in operations.by_key.items()}
 
 

@@ -13,11 +13,11 @@ from cluster.check.linearizability import LiveChecker, check
 from cluster.core.errors import ProtocolError
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check.histories import (
-    TrueRegisters,
+    CorrectRegisters,
     first_inexplicable,
     history,
     linearizable,
-    scattered,
+    random_history,
     small_histories,
 )
 from tests.cluster.examples import scaled_examples
@@ -226,7 +226,7 @@ def test_wider_histories_match_brute_force_with_any_strategy(room: int | None, s
     verdicts = {"ok": 0, "violated": 0}
     for seed in range(seeds):
         dice = random.Random(seed)
-        lines = scattered(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         checker = check(lines)
         verdicts[checker.state] += 1
         expected = first_inexplicable(lines)
@@ -276,7 +276,7 @@ def test_verdict_is_correct_at_low_limits(lines: list[HistoryLine], allowed: int
     ("clients", "keys", "unknown"), [(4, 6, 0.0), (4, 1, 0.05), (8, 1, 0.05), (16, 1, 0.0), (16, 3, 0.02)]
 )
 def test_long_valid_history_passes_and_a_corrupted_read_is_found(clients: int, keys: int, unknown: float) -> None:
-    lines = TrueRegisters(7, clients, keys, unknown).run(1_500)
+    lines = CorrectRegisters(7, clients, keys, unknown).run(1_500)
     checker = check(lines)
     assert checker.state == "ok", checker.evidence
     # Every write is checked, including rejected ones; reads that returned nothing constrain nothing.

@@ -11,7 +11,7 @@ from cluster.check.bounds import Bounds
 from cluster.check.linearizability import LiveChecker, check
 from cluster.core.types import SECOND
 from cluster.telemetry.control import HistoryLine
-from tests.cluster.check.histories import TrueRegisters, all_at_once, history
+from tests.cluster.check.histories import CorrectRegisters, concurrent_history, history
 from tests.marks import exhaustive_except
 
 CROWD = (
@@ -44,7 +44,7 @@ def test_lost_read_that_returns_late_makes_the_key_unknown() -> None:
 
 
 def test_hard_key_is_unknown_and_does_not_hide_other_violations() -> None:
-    crowd = all_at_once(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
+    crowd = concurrent_history(random.Random(3), 40, (0.2, 0.2, 0.6), list("ab"))
     checker = LiveChecker(Bounds(waiting=30))
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(register, "CROWD", -1)
@@ -136,7 +136,7 @@ def test_buffered_operations_are_checked_when_a_key_is_forgotten(monkeypatch: py
 
 def test_memory_stays_bounded_over_a_long_history() -> None:
     checker = LiveChecker()
-    for line in TrueRegisters(3, 4, 2).run(4_000):
+    for line in CorrectRegisters(3, 4, 2).run(4_000):
         checker.feed(line)
     histories = checker._keys.values()
     assert all(len(key.waiting) < 50 and len(key.journal) <= 64 and len(key.space.configs) < 50 for key in histories)
@@ -150,7 +150,7 @@ def test_150_concurrent_operations_take_few_steps(
 ) -> None:
     """Measured: at most 8,726 steps of about 1 µs each, although 150 operations have 10^262 orders."""
     for seed in range(seeds):
-        lines = all_at_once(random.Random(seed), 150, shares, values)
+        lines = concurrent_history(random.Random(seed), 150, shares, values)
         checker = check(lines)
         assert (checker.state, checker.steps < 10_000) == ("ok", True), f"seed {seed}: {checker.steps} steps"
         read = next(n for n, line in enumerate(lines) if line.kind == "ok" and line.f == "read")
@@ -160,5 +160,5 @@ def test_150_concurrent_operations_take_few_steps(
 
 
 def test_four_clients_cost_one_step_per_operation() -> None:
-    checker = check(TrueRegisters(11, 4, 6, unknown=0.01).run(3_000))
+    checker = check(CorrectRegisters(11, 4, 6, unknown=0.01).run(3_000))
     assert 0 < checker.steps < 3_000

@@ -6,8 +6,8 @@ import pytest
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
-from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, judge
-from cluster.check.operations import operations_of_entries
+from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, check_history
+from cluster.check.operations import build_operations
 
 
 def judged(*operations: str) -> str:
@@ -20,7 +20,7 @@ def judged(*operations: str) -> str:
             f"{{:type :invoke, {rest}, :value {'nil' if f == 'read' else value}}}",
             f"{{:type :ok, {rest}, :value {value}}}",
         ]
-    return judge(operations_of_entries(read("\n".join(lines)))).verdict
+    return check_history(build_operations(read("\n".join(lines)))).verdict
 
 
 @pytest.mark.parametrize(

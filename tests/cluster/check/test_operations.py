@@ -11,7 +11,7 @@ import pytest
 from cluster.check import operations as reading
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
-from cluster.check.operations import NEVER, Operations, operations_in_order
+from cluster.check.operations import NEVER, Operations, build_operations_streaming
 
 
 def operations_of_entries(
@@ -19,9 +19,9 @@ def operations_of_entries(
 ) -> Operations:
     """Build the operations both ways. The streaming builder must give the same result or decline."""
     entries = list(entries)
-    once = operations_in_order(entries, model, SkipReasons(passed or ()))
+    once = build_operations_streaming(entries, model, SkipReasons(passed or ()))
     try:
-        whole = reading.operations_of_entries(entries, model, passed)
+        whole = reading.build_operations(entries, model, passed)
     except Malformed:
         assert once is None
         raise
@@ -241,7 +241,7 @@ def test_simple_history_is_held_in_memory_once(held_once: bool, more: tuple[dict
     plain = {"process": "1", "f": "write", "value": 1}
     kinds = zip(("invoke", "ok", "invoke"), more, strict=True)
     entries = [HistoryEntry(line=line, kind=kind, **{**plain, **one}) for line, (kind, one) in enumerate(kinds, 1)]
-    assert (operations_in_order(entries, "", SkipReasons()) is not None) is held_once
+    assert (build_operations_streaming(entries, "", SkipReasons()) is not None) is held_once
 
 
 def test_reset_before_the_first_operation_counts() -> None:

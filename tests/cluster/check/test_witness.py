@@ -6,23 +6,23 @@ import random
 
 import pytest
 
-from cluster.check.excerpt import BudgetedJudge
+from cluster.check.excerpt import BudgetedChecker
 from cluster.check.formats import read
-from cluster.check.judge import judge
-from cluster.check.operations import Operation, operations_of_entries
-from cluster.check.orders import Linearizations, LinearizationSearch
-from cluster.check.witness import Witness, witness
+from cluster.check.judge import check_history
+from cluster.check.operations import Operation, build_operations
+from cluster.check.orders import LinearizationGraph, LinearizationSearch
+from cluster.check.witness import Witness, build_witness
 from tests.cluster.check import objects
-from tests.cluster.check.histories import TrueRegisters, history, scattered
+from tests.cluster.check.histories import CorrectRegisters, history, random_history
 from tests.cluster.check.objects import Store
 from tests.cluster.check.test_judge import PUT_APPEND_GET, entries
 from tests.marks import exhaustive_except
 
 
 def first_witness(operations_of: object) -> Witness | None:
-    operations = operations_of_entries(operations_of)  # type: ignore[arg-type]
-    found = judge(operations).findings
-    return witness(found[0], operations.by_key[found[0].key]) if found else None
+    operations = build_operations(operations_of)  # type: ignore[arg-type]
+    found = check_history(operations).findings
+    return build_witness(found[0], operations.by_key[found[0].key]) if found else None
 
 
 def words(operation: Operation) -> str:
@@ -114,7 +114,7 @@ def test_witness_states_its_reason(kind: str) -> None:
 def proves(found: Witness) -> bool:
     """Return whether the operations shown are non-linearizable by themselves."""
     shown = [entry.operation for entry in found.shown if entry.operation.outcome != "fail"]
-    return LinearizationSearch(Linearizations(shown), found.before).advance(100_000) is False
+    return LinearizationSearch(LinearizationGraph(shown), found.before).advance(100_000) is False
 
 
 @pytest.mark.parametrize("seeds", exhaustive_except([100, 400], [100]))
@@ -122,7 +122,7 @@ def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
     sizes = []
     for seed in range(seeds):
         dice = random.Random(seed)
-        lines = scattered(dice, 30, dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        lines = random_history(dice, 30, dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
         found = first_witness(entries(lines))
         if found is not None:
             assert proves(found), seed
@@ -138,7 +138,7 @@ def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
 
 @pytest.mark.parametrize("clients", [5, 20])
 def test_witness_from_a_long_history_is_small(clients: int) -> None:
-    lines = TrueRegisters(3, clients, 1).run(2_000)
+    lines = CorrectRegisters(3, clients, 1).run(2_000)
     middle = next(n for n, line in enumerate(lines) if n > 2_500 and line.kind == "ok" and line.f == "read")
     old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
     lines[middle] = type(lines[middle])(
@@ -164,14 +164,16 @@ def test_witness_of_an_append_history_is_small(operations: int) -> None:
 
 def test_cost_is_independent_of_history_length(monkeypatch: pytest.MonkeyPatch) -> None:
     looked: list[int] = []
-    explained = BudgetedJudge.explained
+    explained = BudgetedChecker.is_linearizable
     monkeypatch.setattr(
-        BudgetedJudge, "explained", lambda self, part: looked.append(len(part.operations)) or explained(self, part)
+        BudgetedChecker,
+        "is_linearizable",
+        lambda self, part: looked.append(len(part.operations)) or explained(self, part),
     )
     work = []
     for operations in (1_000, 10_000):
         looked.clear()
-        lines = TrueRegisters(3, 8, 1, unknown=0.02).run(operations)
+        lines = CorrectRegisters(3, 8, 1, unknown=0.02).run(operations)
         reads = [n for n, line in enumerate(lines) if n > 1.9 * operations and line.kind == "ok" and line.f == "read"]
         old = next(line.value for line in lines if line.kind == "ok" and line.f == "write")
         lines[reads[0]] = type(lines[0])(lines[reads[0]].process, "ok", "read", lines[reads[0]].key, old, 0, "n9")

@@ -5,13 +5,13 @@ from __future__ import annotations
 from hypothesis import strategies as st
 
 from cluster.commands import model
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.commands.line_reader import LEASE_MAX_US
-from cluster.commands.spelling import without_stray_marks
-from cluster.commands.toggles import toggles
+from cluster.commands.spelling import strip_zero_width
+from cluster.commands.toggles import setting_sections
 from cluster.commands.verbs.data import READ_MODES
-from cluster.commands.verbs.drill import EXPECTED, EXPECTED_OF_NODES
-from cluster.commands.verbs.network import CUT_SHAPES
+from cluster.commands.verbs.drill import CLUSTER_CONDITIONS, NODE_STATES
+from cluster.commands.verbs.network import PARTITION_SHAPES
 
 ROLE_ATOMS = ("leader", "followers", "any", "minority", "majority", "rest", "all")
 
@@ -30,7 +30,7 @@ lengths_us = st.integers(1, LEASE_MAX_US)
 links = st.builds(model.Links, targets, st.one_of(st.just(()), targets))
 # Typeable words: no controls, lone surrogates or whitespace, and no invisible character at either end.
 letters = st.characters(exclude_categories=("Cc", "Cs", "Zs", "Zl", "Zp"))
-words = st.text(letters, min_size=1, max_size=12).filter(lambda word: without_stray_marks(word) == word)
+words = st.text(letters, min_size=1, max_size=12).filter(lambda word: strip_zero_width(word) == word)
 texts = st.lists(words, min_size=1, max_size=4).map(" ".join)
 
 
@@ -44,19 +44,19 @@ def slows(draw: st.DrawFn) -> model.Slow:
 
 @st.composite
 def toggle_settings(draw: st.DrawFn) -> model.SetToggle:
-    field = draw(st.sampled_from(sorted(toggles())))
+    field = draw(st.sampled_from(sorted(setting_sections())))
     value = draw(st.sampled_from(["on", "off", "150ms", "2s", "1", "3", "600", "8.5", "akka", "timeout"]))
     return model.SetToggle(field, value)
 
 
 processes = st.sampled_from(["w1", "w2", "payd"])
-RUN = of_run(("w1", "w2", "payd"), {}, ("pay.before@w1",), ("w1",))
+RUN = incident_dialect(("w1", "w2", "payd"), {}, ("pay.before@w1",), ("w1",))
 COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Cut: st.one_of(
         st.builds(model.Cut, sides=st.lists(targets, min_size=2, max_size=16).map(tuple), for_us=for_us),
         st.builds(model.Cut, sides=st.tuples(targets, targets), one_way=st.just(True), for_us=for_us),
     ),
-    model.CutShape: st.builds(model.CutShape, shape=st.sampled_from(CUT_SHAPES), for_us=for_us),
+    model.CutShape: st.builds(model.CutShape, shape=st.sampled_from(PARTITION_SHAPES), for_us=for_us),
     model.Isolate: st.builds(model.Isolate, targets=targets, for_us=for_us),
     model.Pause: st.builds(model.Pause, targets=targets, for_us=for_us),
     model.Crash: st.builds(model.Crash, targets=targets, for_us=for_us),
@@ -113,10 +113,10 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
         ),
     ).map(lambda drawn: model.Every(every_us=drawn[0], for_us=drawn[1], command=drawn[2])),
     model.Expect: st.one_of(
-        st.builds(model.Expect, what=st.sampled_from(EXPECTED), absent=st.booleans(), within_us=lengths_us),
+        st.builds(model.Expect, what=st.sampled_from(CLUSTER_CONDITIONS), absent=st.booleans(), within_us=lengths_us),
         st.builds(
             model.Expect,
-            what=st.sampled_from(EXPECTED_OF_NODES),
+            what=st.sampled_from(NODE_STATES),
             targets=targets,
             absent=st.booleans(),
             for_us=lengths_us,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.commands import VERBS, Roster, complete, display_command, model, parse, parse_script, verb_at
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 
 ROSTER = Roster(nodes=("n1", "n2", "n3"), voters=("n1", "n2", "n3"), leader="n1")
 STORED_FORMS = [
@@ -50,7 +50,7 @@ def test_every_alias_is_tested_and_belongs_to_one_verb() -> None:
 
 
 def test_aliases_work_in_an_incident_run() -> None:
-    run = of_run(("w1", "w2"), {})
+    run = incident_dialect(("w1", "w2"), {})
     assert parse("partition w1 | w2", run) == model.Cut(sides=(("w1",), ("w2",)))
     assert parse("resume w1", run) == model.Resume(("w1",))
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from cluster.commands import model
 from cluster.commands.dialect import LAB
 from cluster.commands.grammar import parse
-from cluster.commands.toggles import check_toggle
+from cluster.commands.toggles import validate_setting
 from cluster.commands.verbs import BY_NAME, RUN_BY_NAME
 from cluster.commands.words import LINE_CHARS_MAX, Word
 from cluster.core.errors import UsageError
@@ -38,7 +38,7 @@ def test_canonical_text_round_trips_and_has_a_known_verb(kind: type, data: st.Da
 
 def _fits(command: model.SetToggle) -> bool:
     try:
-        check_toggle(Word(command.toggle, 1), Word(command.value, 1))
+        validate_setting(Word(command.toggle, 1), Word(command.value, 1))
     except UsageError:
         return False
     return True

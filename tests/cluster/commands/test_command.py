@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
-from cluster.commands.verbs.network import shape_pairs
+from cluster.commands.verbs.network import blocked_links_of_shape
 from cluster.core.errors import UsageError
 from tests.cluster.commands.asked import COMMANDS
 
@@ -95,7 +95,7 @@ def test_fault_lists_its_links(asked: str, arrows: str) -> None:
 @pytest.mark.parametrize("count", range(4, 51))
 def test_ring_gives_every_node_a_distinct_majority(count: int) -> None:
     nodes = tuple(f"n{n}" for n in range(1, count + 1))
-    severed = set(shape_pairs("ring", nodes))
+    severed = set(blocked_links_of_shape("ring", nodes))
     seen = [frozenset(other for other in nodes if (node, other) not in severed) for node in nodes]
     assert all(len(side) >= count // 2 + 1 for side in seen)
     assert len(set(seen)) == count
@@ -105,7 +105,7 @@ def test_ring_gives_every_node_a_distinct_majority(count: int) -> None:
 @pytest.mark.parametrize("count", range(3, 51))
 def test_bridge_node_reaches_both_halves_which_cannot_reach_each_other(count: int) -> None:
     nodes = tuple(f"n{n}" for n in range(1, count + 1))
-    severed = set(shape_pairs("bridge", nodes))
+    severed = set(blocked_links_of_shape("bridge", nodes))
     bridges = [node for node in nodes if not any(node in pair for pair in severed)]
     assert bridges == [nodes[count // 2]]
     left, right = nodes[: count // 2], nodes[count // 2 + 1 :]
@@ -116,8 +116,8 @@ def test_bridge_node_reaches_both_halves_which_cannot_reach_each_other(count: in
 def test_shapes_use_voters_and_non_voters_share_a_voters_links(shape: str) -> None:
     nodes = tuple(f"n{n}" for n in range(1, 51))
     voters, others = nodes[:5], nodes[5:]
-    severed = set(shape_pairs(shape, voters, others))
-    assert {pair for pair in severed if set(pair) <= set(voters)} == set(shape_pairs(shape, voters))
+    severed = set(blocked_links_of_shape(shape, voters, others))
+    assert {pair for pair in severed if set(pair) <= set(voters)} == set(blocked_links_of_shape(shape, voters))
     unsevered = {voter: {node for node in nodes if (voter, node) not in severed} for voter in voters}
     for node in others:
         seen = {other for other in nodes if (node, other) not in severed}
@@ -127,9 +127,9 @@ def test_shapes_use_voters_and_non_voters_share_a_voters_links(shape: str) -> No
 
 def test_shapes_need_enough_voters() -> None:
     with pytest.raises(UsageError, match=r"bridge.* 3 voters.* 2"):
-        shape_pairs("bridge", ("n1", "n2"))
+        blocked_links_of_shape("bridge", ("n1", "n2"))
     with pytest.raises(UsageError, match="at least 4 voters"):
-        shape_pairs("ring", ("n1", "n2", "n3"))
+        blocked_links_of_shape("ring", ("n1", "n2", "n3"))
 
 
 def test_fifty_nodes() -> None:

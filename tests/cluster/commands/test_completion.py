@@ -6,11 +6,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.commands.completion import OFFERS_MAX, complete
+from cluster.commands.completion import COMPLETIONS_MAX, complete
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.verbs import VERBS
-from cluster.commands.words import LineEnds
+from cluster.commands.words import IncompleteCommand
 
 THREE = Roster(nodes=("n1", "n2", "n3"), voters=("n1", "n2", "n3"), leader="n1", faults=(4, 17))
 FIFTY = Roster(nodes=tuple(f"n{n}" for n in range(1, 51)), voters=("n1", "n2", "n3"), leader="n1")
@@ -75,7 +75,7 @@ def test_candidates_for_the_next_word(text: str, offers: list[str]) -> None:
 
 
 def test_fifty_nodes_complete_by_prefix() -> None:
-    assert len(complete("pause ", FIFTY)) == OFFERS_MAX
+    assert len(complete("pause ", FIFTY)) == COMPLETIONS_MAX
     assert complete("pause n4", FIFTY) == ["pause n40", *(f"pause n4{n}" for n in range(1, 10))]
 
 
@@ -89,5 +89,5 @@ def test_following_completions_always_gives_a_valid_command(choices: list[int]) 
         line = offers[choice % len(offers)] + " "
         try:
             parse(line)
-        except LineEnds:
+        except IncompleteCommand:
             pass  # a valid prefix

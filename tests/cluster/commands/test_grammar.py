@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.commands import model as m
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.commands.grammar import parse
 from cluster.commands.verbs import VERBS
 from cluster.core.errors import UsageError
@@ -314,7 +314,7 @@ def _answer(text: str) -> str:
     return ""
 
 
-RUN = of_run(("w1", "w2", "payd"), {"fencing": ("off", "on")})
+RUN = incident_dialect(("w1", "w2", "payd"), {"fencing": ("off", "on")})
 
 
 @pytest.mark.parametrize(

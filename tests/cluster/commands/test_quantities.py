@@ -203,7 +203,7 @@ def test_range_spellings(text: str, found: tuple[int, int] | None) -> None:
     ],
 )
 def test_operations_per_second(text: str, pace: float | None) -> None:
-    assert q.read_pace(text) == pace
+    assert q.read_ops_rate(text) == pace
 
 
 @pytest.mark.parametrize(
@@ -222,7 +222,7 @@ def test_operations_per_second(text: str, pace: float | None) -> None:
     ],
 )
 def test_ambiguous_input_suggests_both_readings(text: str, ways: tuple[str, ...]) -> None:
-    assert q.both_readings(text) == ways
+    assert q.ambiguous_readings(text) == ways
 
 
 @pytest.mark.parametrize("text", ["", "20", "%", "-1%", "100.1%", "1e1%", "nan%", "9" * 400 + "%"])

@@ -6,12 +6,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.commands.grammar import parse
-from cluster.commands.spelling import chosen_of, named, with_keyboard_signs, without_outer_quotes
+from cluster.commands.spelling import match_name, match_value, normalize_characters, strip_outer_quotes
 from cluster.commands.verbs import verb_at
 
-RUN = of_run(
+RUN = incident_dialect(
     ("w1", "checkout", "payd"),
     {"fencing": ("off", "on"), "lock": ("set_nx", "SetNX+Expire")},
     ("pay.before_charge@w1",),
@@ -87,19 +87,19 @@ def test_normalization_applies_in_an_incident_run(typed: str, meant: str) -> Non
 
 @given(st.text(max_size=60))
 def test_columns_are_preserved(text: str) -> None:
-    assert len(with_keyboard_signs(text)) == len(text)
-    assert with_keyboard_signs(with_keyboard_signs(text)) == with_keyboard_signs(text)
-    assert text.startswith(without_outer_quotes(text).strip()) or without_outer_quotes(text).strip() in text
+    assert len(normalize_characters(text)) == len(text)
+    assert normalize_characters(normalize_characters(text)) == normalize_characters(text)
+    assert text.startswith(strip_outer_quotes(text).strip()) or strip_outer_quotes(text).strip() in text
 
 
 def test_name_matches_any_spelling_but_is_never_guessed() -> None:
     known = ("pre_vote", "split-brain-scheduler", "On", "ON")
-    assert named("Pre Vote", known) == "pre_vote"
-    assert named("split_brain scheduler", known) == "split-brain-scheduler"
-    assert named("ON", known) == "ON"
-    assert named("on", known) is None, "two names differ in letter case only"
-    assert named("prevote", known) is None
-    assert (chosen_of("TRUE", ("off", "on")), chosen_of("no", ("off", "on")), chosen_of("yes", ("1", "2"))) == (
+    assert match_name("Pre Vote", known) == "pre_vote"
+    assert match_name("split_brain scheduler", known) == "split-brain-scheduler"
+    assert match_name("ON", known) == "ON"
+    assert match_name("on", known) is None, "two names differ in letter case only"
+    assert match_name("prevote", known) is None
+    assert (match_value("TRUE", ("off", "on")), match_value("no", ("off", "on")), match_value("yes", ("1", "2"))) == (
         "on",
         "off",
         None,

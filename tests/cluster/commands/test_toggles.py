@@ -8,14 +8,14 @@ import msgspec
 import pytest
 
 from cluster.commands.toggles import (
-    DECIDERS,
-    check_toggle,
-    mistakes,
-    mistakes_in,
-    toggles,
-    values,
-    with_mistakes,
-    with_toggle,
+    DETECTOR_NAMES,
+    bug_settings,
+    bugs_in,
+    setting_sections,
+    setting_values,
+    validate_setting,
+    with_bugs,
+    with_setting,
 )
 from cluster.commands.words import Word
 from cluster.core.errors import UsageError
@@ -27,20 +27,20 @@ PARTS = {"raft": Policy().raft, "gossip": Policy().gossip, "detect": Policy().de
 
 def test_every_policy_field_is_listed_once() -> None:
     fields = [field for part in PARTS.values() for field in part.__struct_fields__]
-    assert sorted(toggles()) == sorted(fields)
+    assert sorted(setting_sections()) == sorted(fields)
     assert len(set(fields)) == len(fields)
 
 
-@pytest.mark.parametrize("field", sorted(toggles()))
+@pytest.mark.parametrize("field", sorted(setting_sections()))
 def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
-    part = toggles()[field]
+    part = setting_sections()[field]
     default = getattr(PARTS[part], field)
     value = {bool: "off" if default is True else "on", str: "normal", int: "4", float: "5.5"}[type(default)]
     if field.endswith("_us"):
         value = "160ms"
     if field == "mtu_bytes":
         value = "1024"
-    changed = with_toggle(Policy(), field, value)
+    changed = with_setting(Policy(), field, value)
     after = getattr(getattr(changed, part), field)
     assert after != default
     assert type(after) is type(default)
@@ -56,7 +56,7 @@ def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
         ("heartbeat_us", "0ms", "a duration such as 150ms, between 1ms and 1h"),
         ("interval_us", "1us", "a duration such as 150ms, between 1ms and 1h"),
         ("timeout_us", "2h", "a duration such as 150ms, between 1ms and 1h"),
-        ("decider", "phi", ", ".join(DECIDERS)),
+        ("decider", "phi", ", ".join(DETECTOR_NAMES)),
         ("inflight_max", "0.5", "a whole number between 1 and 4096"),
         ("fanout", "2.7", "a whole number between 1 and 100"),
         ("fanout", "1000", "a whole number between 1 and 100"),
@@ -68,16 +68,16 @@ def test_every_field_is_settable_and_keeps_its_type(field: str) -> None:
 )
 def test_unusable_value_is_rejected(field: str, value: str, wanted: str) -> None:
     with pytest.raises(UsageError) as refused:
-        check_toggle(Word(field, 5), Word(value, 20))
+        validate_setting(Word(field, 5), Word(value, 20))
     assert str(refused.value) == f"column 20: {value!r} is not a valid value for {field}: {wanted}"
     with pytest.raises(UsageError, match=f"^'{value}' is not a valid value for {field}: {wanted}$"):
-        with_toggle(Policy(), field, value)
+        with_setting(Policy(), field, value)
 
 
 def test_minimum_election_timeout_stays_below_the_maximum() -> None:
     with pytest.raises(UsageError, match=r"election_min_us \(2s\) would exceed election_max_us \(300ms\)"):
-        with_toggle(Policy(), "election_min_us", "2s")
-    slow = with_toggle(with_toggle(Policy(), "election_max_us", "4s"), "election_min_us", "2s")
+        with_setting(Policy(), "election_min_us", "2s")
+    slow = with_setting(with_setting(Policy(), "election_max_us", "4s"), "election_min_us", "2s")
     assert (slow.raft.election_min_us, slow.raft.election_max_us) == (2_000_000, 4_000_000)
 
 
@@ -85,21 +85,21 @@ def test_minimum_election_timeout_stays_below_the_maximum() -> None:
     ("field", "value"), [("mtu_bytes", "8192"), ("mtu_bytes", "512"), ("fanout", "100"), ("interval_us", "1ms")]
 )
 def test_node_starts_with_gossip_settings_at_their_limits(field: str, value: str) -> None:
-    policy = with_toggle(Policy(), field, value)
+    policy = with_setting(Policy(), field, value)
     Gossip("n1", [f"n{number}" for number in range(1, 101)], 1, policy.gossip, random.Random(1))
 
 
 def test_listed_values_are_valid() -> None:
-    for field in toggles():
-        for value in values(field):
-            check_toggle(Word(field, 1), Word(value, 1))
-    assert values("pre_vote") == ("on", "off")
-    assert values("decider") == DECIDERS
-    assert values("heartbeat_us") == ()
+    for field in setting_sections():
+        for value in setting_values(field):
+            validate_setting(Word(field, 1), Word(value, 1))
+    assert setting_values("pre_vote") == ("on", "off")
+    assert setting_values("decider") == DETECTOR_NAMES
+    assert setting_values("heartbeat_us") == ()
 
 
 def test_every_bug_can_be_injected_alone_and_is_reported() -> None:
-    assert mistakes_in(Policy()) == ()
-    for name in mistakes():
-        assert mistakes_in(with_mistakes(Policy(), [name])) == (name,)
-    assert {"pre_vote", "ack_before_fsync", "retry_without_session"} <= set(mistakes())
+    assert bugs_in(Policy()) == ()
+    for name in bug_settings():
+        assert bugs_in(with_bugs(Policy(), [name])) == (name,)
+    assert {"pre_vote", "ack_before_fsync", "retry_without_session"} <= set(bug_settings())

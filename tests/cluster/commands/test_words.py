@@ -6,7 +6,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.commands.words import WORDS_MAX, LineEnds, Word, did_you_mean, missing, split, wrong
+from cluster.commands.words import (
+    WORDS_MAX,
+    IncompleteCommand,
+    Word,
+    did_you_mean,
+    incomplete_command,
+    invalid_word,
+    split,
+)
 from cluster.core.errors import UsageError
 
 
@@ -41,10 +49,11 @@ def test_words_are_bounded() -> None:
 
 def test_errors_name_the_column_and_what_was_expected() -> None:
     assert (
-        str(wrong(Word("ringg", 5), "a shape", ("ring",))) == "column 5: 'ringg' is not a shape (did you mean 'ring'?)"
+        str(invalid_word(Word("ringg", 5), "a shape", ("ring",)))
+        == "column 5: 'ringg' is not a shape (did you mean 'ring'?)"
     )
-    assert str(missing("cut n1  ", "'|'")) == "column 7: incomplete command: expected '|'"
-    assert isinstance(missing("", ""), LineEnds)
+    assert str(incomplete_command("cut n1  ", "'|'")) == "column 7: incomplete command: expected '|'"
+    assert isinstance(incomplete_command("", ""), IncompleteCommand)
 
 
 def test_only_close_matches_are_suggested() -> None:

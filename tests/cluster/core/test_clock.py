@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.core.clock import FreezeWatch, NodeClock
+from cluster.core.clock import NodeClock, PauseDetector
 from cluster.core.types import MS, SECOND
 
 T0 = 1_000 * SECOND
@@ -87,9 +87,9 @@ def test_protocol_time_never_decreases_or_stops(steps: list[tuple[int, int, floa
 
 
 def test_long_gap_is_a_pause_but_scheduling_delay_is_not() -> None:
-    watch = FreezeWatch(100 * MS, T0)
-    assert watch.turn(T0 + watch.interval_us + 60 * MS) == 0
+    watch = PauseDetector(100 * MS, T0)
+    assert watch.tick(T0 + watch.interval_us + 60 * MS) == 0
     last = T0 + watch.interval_us + 60 * MS
     assert watch.gap_us(last + 2 * SECOND) == 2 * SECOND
-    assert watch.turn(last + 2 * SECOND) == 2 * SECOND
-    assert watch.turn(last + 2 * SECOND + 1) == 0
+    assert watch.tick(last + 2 * SECOND) == 2 * SECOND
+    assert watch.tick(last + 2 * SECOND + 1) == 0

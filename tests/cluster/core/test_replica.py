@@ -8,20 +8,20 @@ from collections import deque
 import pytest
 
 from cluster.core.effects import (
-    Answer,
+    AppliedDigest,
     FromClient,
     FromClients,
     FromGossip,
     FromPeer,
     LeaderCommitted,
-    Marked,
     Order,
     ReplicaEvent,
     ReplicaInput,
     Report,
-    RumourHeard,
+    RumourReceived,
     SendGossip,
     SendPeer,
+    SendReply,
     VerdictChanged,
 )
 from cluster.core.gossip.messages import GossipMessage
@@ -29,7 +29,7 @@ from cluster.core.kv.ops import Cas, Delete, Get, Operation, Put, Reply, Scan, e
 from cluster.core.kv.store import MARK_EVERY
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.machine import APPLY_MAX
-from cluster.core.raft.messages import Append, Entry, EntryKind, HardState, RaftMessage
+from cluster.core.raft.messages import AppendEntries, Entry, EntryKind, HardState, RaftMessage
 from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import KEY_BYTES_MAX, MS, PENDING_PROPOSALS_MAX, SECOND, Micros, NodeId, Role
@@ -73,9 +73,9 @@ class Lab:
                     self.queue.append((name, to, message, True))
                 case SendGossip(to, gossip):
                     self.queue.append((name, to, gossip, False))
-                case Answer(token, reply, True):
+                case SendReply(token, reply, True):
                     self.streams.setdefault(token, []).append(reply)
-                case Answer(token, reply):
+                case SendReply(token, reply):
                     assert token not in self.answers, f"token {token} is answered twice"
                     self.answers[token] = reply
                 case Report(event):
@@ -223,7 +223,7 @@ def test_overwritten_proposal_does_not_get_the_reply_of_the_new_entry(lab: Lab) 
     other = next(name for name in lab.names if name != leader)
     theirs = Entry(term + 1, int(EntryKind.COMMAND), encode_write(Put("k", "theirs")))
     # A single message deposes the leader, overwrites its entry and advances its commit index.
-    lab.handle(leader, FromPeer(other, Append(term + 1, index - 1, term, (theirs,), index, 1)))
+    lab.handle(leader, FromPeer(other, AppendEntries(term + 1, index - 1, term, (theirs,), index, 1)))
     assert raft.commit == index
     assert lab.answers[token].outcome == "unknown"
 
@@ -254,7 +254,7 @@ def test_every_replica_marks_the_same_indexes_with_the_same_digests(lab: Lab) ->
     for number in range(40):
         lab.asked(lab.leader, Put("x", str(number)))
     lab.run(200 * MS)
-    marks = [lab.said(name, Marked) for name in lab.names]
+    marks = [lab.said(name, AppliedDigest) for name in lab.names]
     assert marks[0] == marks[1] == marks[2]
     assert [mark.index for mark in marks[0]] == [MARK_EVERY, 2 * MARK_EVERY]  # type: ignore[union-attr]
 
@@ -288,8 +288,8 @@ def test_rumour_reaches_all_nodes_and_records_its_sender(lab: Lab) -> None:
     lab.handle("n1", Order("rumour", "the bridge is out"))
     lab.run(1 * SECOND)
     for name in lab.names:
-        (heard,) = lab.said(name, RumourHeard)
-        assert isinstance(heard, RumourHeard)
+        (heard,) = lab.said(name, RumourReceived)
+        assert isinstance(heard, RumourReceived)
         assert (heard.origin, heard.text) == ("n1", "the bridge is out")
 
 

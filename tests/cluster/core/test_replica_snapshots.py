@@ -7,7 +7,7 @@ from itertools import pairwise
 from cluster.core.effects import Persist, Persisted
 from cluster.core.kv.ops import Delete, Get, Put
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.core.raft.compaction import Compaction
+from cluster.core.raft.compaction import SnapshotTrigger
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, Snapshot
 from cluster.core.raft.ready import SnapshotInstalled, SnapshotTaken
@@ -83,14 +83,14 @@ def test_a_restarted_node_begins_with_its_snapshot() -> None:
 
 def test_snapshot_waits_until_the_log_is_as_large_as_the_last_snapshot() -> None:
     snapshot = Snapshot(10, 1, Membership(), bytes(1_000))
-    light, heavy = Compaction(5, snapshot), Compaction(5, snapshot)
-    light.applied([Entry(1, 1, bytes(10))] * 80, 90)
+    light, heavy = SnapshotTrigger(5, snapshot), SnapshotTrigger(5, snapshot)
+    light.record_applied([Entry(1, 1, bytes(10))] * 80, 90)
     assert not light.due
-    heavy.applied([Entry(1, 1, bytes(300))] * 4, 14)
+    heavy.record_applied([Entry(1, 1, bytes(300))] * 4, 14)
     assert not heavy.due  # it is few entries
-    heavy.applied([Entry(1, 1, b"")], 15)
+    heavy.record_applied([Entry(1, 1, b"")], 15)
     assert heavy.due
     heavy.reset_after_snapshot(15, 10)
     assert not heavy.due
-    heavy.applied([Entry(1, 1, bytes(300))] * 4, 19)
+    heavy.record_applied([Entry(1, 1, bytes(300))] * 4, 19)
     assert not heavy.due

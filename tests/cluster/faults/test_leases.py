@@ -11,27 +11,27 @@ from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
-from cluster.faults.leases import LEASES_MAX, MEMORY_LOST, Lease, Leases
+from cluster.faults.leases import LEASES_MAX, MEMORY_LOST, Lease, LeaseTable
 from cluster.faults.plan import compose
 
 ROSTER = Roster(nodes=("n1", "n2", "n3", "n4", "n5"), voters=("n1", "n2", "n3", "n4", "n5"), leader="n2")
 S = 1_000_000
 
 
-def _grant(leases: Leases, text: str, now: int = 0, by: str = "ada") -> Lease:
+def _grant(leases: LeaseTable, text: str, now: int = 0, by: str = "ada") -> Lease:
     fault = parse(text).resolved(ROSTER)
     assert isinstance(fault, model.Fault)
     return leases.grant(fault, ROSTER, text, by, now)
 
 
-def _heal(leases: Leases, text: str) -> list[int]:
+def _heal(leases: LeaseTable, text: str) -> list[int]:
     heal = parse(text).resolved(ROSTER)
     assert isinstance(heal, model.Heal)
-    return [lease.id for lease in leases.meant(heal)]
+    return [lease.id for lease in leases.matching(heal)]
 
 
 def test_lease_describes_its_fault() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     lease = _grant(leases, "crash leader for 5s", now=3 * S)
     assert (lease.id, lease.kind, lease.text, lease.asked) == (1, "crash", "crash n2 for 5s", "crash leader for 5s")
     assert (lease.by, lease.targets, lease.began_us, lease.until_us) == ("ada", ("n2",), 3 * S, 8 * S)
@@ -40,7 +40,7 @@ def test_lease_describes_its_fault() -> None:
 
 
 def test_lease_without_a_duration_expires_by_default() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     assert _grant(leases, "pause n1").until_us == model.PAUSE_DEFAULT_US
     assert _grant(leases, "cut ring").until_us == model.LEASE_DEFAULT_US
 
@@ -49,29 +49,29 @@ def test_lease_without_a_duration_expires_by_default() -> None:
 
 
 def test_lease_expires_exactly_at_its_deadline() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     lease = _grant(leases, "isolate n1 for 1s", now=5)
     assert leases.deadline() == 5 + S
-    assert leases.due(4 + S) == ()
-    assert leases.due(5 + S) == (lease,)
+    assert leases.expired(4 + S) == ()
+    assert leases.expired(5 + S) == (lease,)
 
 
 def test_expired_leases_are_reported_in_deadline_order() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     for text in ("pause n1 3s", "pause n2 1s", "pause n3 2s", "pause n4 9s"):
         _grant(leases, text)
-    assert [lease.text for lease in leases.due(3 * S)] == ["pause n2 for 1s", "pause n3 for 2s", "pause n1 for 3s"]
+    assert [lease.text for lease in leases.expired(3 * S)] == ["pause n2 for 1s", "pause n3 for 2s", "pause n1 for 3s"]
     assert leases.deadline() == S
 
 
 def test_freeze_suspends_deadlines() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     early = _grant(leases, "pause n1 5s")
     leases.freeze(2 * S)
     during = _grant(leases, "pause n2 1s", now=60 * S)
     assert leases.frozen
     assert leases.deadline() is None
-    assert leases.due(900 * S) == ()
+    assert leases.expired(900 * S) == ()
     leases.freeze(70 * S)  # freezing again has no effect
     moved = {lease.id: lease.until_us for lease in leases.thaw(100 * S)}
     assert moved == {early.id: 103 * S, during.id: 101 * S}  # three seconds were left of one; the other begins now
@@ -81,7 +81,7 @@ def test_freeze_suspends_deadlines() -> None:
 
 
 def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     early = _grant(leases, "pause n1 5s")
     moved = leases.set_pace(0.25, 1 * S)
     assert [(lease.id, lease.until_us) for lease in moved] == [(early.id, 17 * S)]  # four seconds were left of it
@@ -98,7 +98,7 @@ def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:
 
 
 def test_node_stays_paused_until_its_last_pause_ends() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     one, other = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2")
     leases.end(one.id)
     assert (leases.paused("n1"), leases.paused("n2"), leases.paused("n3")) == (True, True, False)
@@ -107,7 +107,7 @@ def test_node_stays_paused_until_its_last_pause_ends() -> None:
 
 
 def test_link_recovers_when_its_last_partition_ends() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     wide, narrow = _grant(leases, "isolate n1"), _grant(leases, "cut n1 > n2")
     leases.end(wide.id)
     assert [(link.source, link.target, link.lease) for link in leases.plan().links] == [("n1", "n2", narrow.id)]
@@ -116,7 +116,7 @@ def test_link_recovers_when_its_last_partition_ends() -> None:
 
 
 def test_plan_version_increases_only_on_change() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     versions = [leases.plan().version]
     pause = _grant(leases, "pause n1")
     cut = _grant(leases, "cut n1 | n2")
@@ -133,7 +133,7 @@ def test_plan_version_increases_only_on_change() -> None:
 
 
 def test_crash_removes_a_node_from_its_pauses() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     alone, both, crash = _grant(leases, "pause n1"), _grant(leases, "pause n1,n2 7s"), _grant(leases, "crash n3")
     over, smaller = leases.release(model.Pause, ("n1", "n3"))
     assert [lease.id for lease in over] == [alone.id]
@@ -149,7 +149,7 @@ def test_crash_removes_a_node_from_its_pauses() -> None:
 
 
 def test_undo_ends_the_clients_own_newest_fault() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     first, second = _grant(leases, "pause n1", by="ada"), _grant(leases, "pause n2", by="ada")
     theirs = _grant(leases, "pause n3", by="bob")
     assert leases.newest_of("ada") == second
@@ -163,7 +163,7 @@ def test_undo_ends_the_clients_own_newest_fault() -> None:
 
 
 def test_shrinking_or_resuming_a_lease_keeps_its_undo_order() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     _grant(leases, "pause n1,n2")
     newest = _grant(leases, "cut ring")
     leases.release(model.Pause, ("n1",))
@@ -175,7 +175,7 @@ def test_shrinking_or_resuming_a_lease_keeps_its_undo_order() -> None:
 
 
 def test_heal_ends_faults_by_id_by_node_or_all() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     for text in ("pause n1", "cut n2 > n3", "crash n4", "cut ring", "slow n5 1s"):
         _grant(leases, text)
     assert _heal(leases, "heal") == [1, 2, 3, 4, 5]
@@ -186,12 +186,12 @@ def test_heal_ends_faults_by_id_by_node_or_all() -> None:
         4,
     ]  # a partition affects the nodes that it keeps from receiving; a ring affects all nodes
     assert _heal(leases, "heal 1 leader") == [1, 2, 4]
-    assert _heal(Leases(), "heal") == []
-    assert _heal(Leases(), "heal n1") == []
+    assert _heal(LeaseTable(), "heal") == []
+    assert _heal(LeaseTable(), "heal n1") == []
 
 
 def test_unknown_id_is_rejected_with_the_active_ids() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     with pytest.raises(UsageError, match=r"^fault #4 is not active; there are no active faults$"):
         _heal(leases, "heal 4")
     _grant(leases, "pause n1")
@@ -205,14 +205,14 @@ def test_unknown_id_is_rejected_with_the_active_ids() -> None:
 
 
 def test_fault_without_links_is_rejected_and_uses_no_id() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     with pytest.raises(UsageError, match=r"^loss n1 > n1 20% affects no link"):
         _grant(leases, "loss n1>n1 20%")
     assert _grant(leases, "pause n1").id == 1
 
 
 def test_leases_are_bounded() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     for _ in range(LEASES_MAX):
         _grant(leases, "loss n1>n2 1%")
     with pytest.raises(UsageError, match="limit of 256 active faults"):
@@ -222,7 +222,7 @@ def test_leases_are_bounded() -> None:
 
 
 def test_instantaneous_fault_gets_its_own_id() -> None:
-    leases = Leases()
+    leases = LeaseTable()
     assert (leases.next_id(), _grant(leases, "pause n1").id, leases.next_id()) == (1, 2, 3)
 
 
@@ -250,7 +250,7 @@ class Overlap(RuleBasedStateMachine):
 
     def __init__(self) -> None:
         super().__init__()
-        self.leases = Leases()
+        self.leases = LeaseTable()
         self.now = 1_000
         self.left_us: dict[int, int] = {}
         self.known: dict[int, Lease] = {}
@@ -265,7 +265,7 @@ class Overlap(RuleBasedStateMachine):
         self.now += us
         if not self.leases.frozen:
             self.left_us = {number: left - us for number, left in self.left_us.items()}
-        due = self.leases.due(self.now)
+        due = self.leases.expired(self.now)
         assert {lease.id for lease in due} == (
             set() if self.leases.frozen else {number for number, left in self.left_us.items() if left <= 0}
         )
@@ -309,7 +309,7 @@ TestOverlap = Overlap.TestCase
 
 @given(st.lists(_TEXTS, max_size=12))
 def test_ending_all_leases_leaves_no_state(texts: list[str]) -> None:
-    leases = Leases()
+    leases = LeaseTable()
     for text in texts:
         _grant(leases, text)
     for lease in leases.active():

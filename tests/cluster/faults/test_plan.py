@@ -17,8 +17,8 @@ from cluster.faults.plan import (
     NodeFault,
     compose,
     decide,
+    partition_sides,
     plan_for_node,
-    sides_of,
 )
 
 nodes = st.integers(1, 12).map(lambda number: f"n{number}")
@@ -187,5 +187,5 @@ def _cut(*pairs: str) -> FaultPlan:
     ],
 )
 def test_sides_are_groups_of_mutually_reachable_nodes(plan: FaultPlan, sides: str) -> None:
-    found = sides_of(plan, ("n10", "n3", "n2", "n1"))
+    found = partition_sides(plan, ("n10", "n3", "n2", "n1"))
     assert "|".join(" ".join(side) for side in found) == sides

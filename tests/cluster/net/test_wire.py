@@ -10,7 +10,14 @@ from hypothesis import strategies as st
 from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import Digest, Syn
 from cluster.core.kv.ops import Get, Put, Reply
-from cluster.core.raft.messages import Append, Appended, Entry, RequestVote, TimeoutNow, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    Entry,
+    RequestVote,
+    RequestVoteResponse,
+    TimeoutNow,
+)
 from cluster.core.types import DATAGRAM_BYTES_MAX, FRAME_BYTES_MAX
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
@@ -18,9 +25,9 @@ from cluster.net.framing import FrameSplitter
 SECRET = b"secret"
 PEER_MESSAGES = [
     RequestVote(3, 10, 2, pre=True),
-    Vote(3, True, reason="ok"),
-    Append(3, 10, 2, (Entry(3, 1, b"x"),), 9, 4),
-    Appended(3, False, 0, 5, 2, 4),
+    RequestVoteResponse(3, True, reason="ok"),
+    AppendEntries(3, 10, 2, (Entry(3, 1, b"x"),), 9, 4),
+    AppendEntriesResponse(3, False, 0, 5, 2, 4),
     TimeoutNow(3),
 ]
 DATAGRAM = wire.GossipDatagram("n1", "n2", 4, Syn((Digest("n1", 1, 5, 2),)))
@@ -62,7 +69,7 @@ def test_oversized_frame_is_rejected_at_its_header() -> None:
 
 def test_oversized_message_is_not_encoded() -> None:
     with pytest.raises(ProtocolError, match="exceeds"):
-        wire.PEER.encode(Append(1, 0, 0, (Entry(1, 1, bytes(FRAME_BYTES_MAX)),), 0, 0))
+        wire.PEER.encode(AppendEntries(1, 0, 0, (Entry(1, 1, bytes(FRAME_BYTES_MAX)),), 0, 0))
 
 
 @given(st.binary(max_size=200))
@@ -114,30 +121,30 @@ def test_proof_with_another_secret_or_challenge_is_rejected() -> None:
 
 
 def test_datagram_round_trips() -> None:
-    assert wire.unseal(SECRET, wire.seal(SECRET, DATAGRAM)) == DATAGRAM
+    assert wire.decode_datagram(SECRET, wire.encode_datagram(SECRET, DATAGRAM)) == DATAGRAM
 
 
 def test_any_corrupted_datagram_byte_is_detected() -> None:
-    sealed = wire.seal(SECRET, DATAGRAM)
+    sealed = wire.encode_datagram(SECRET, DATAGRAM)
     for at in range(len(sealed)):
         damaged = bytearray(sealed)
         damaged[at] ^= 1
         with pytest.raises(ProtocolError):
-            wire.unseal(SECRET, bytes(damaged))
+            wire.decode_datagram(SECRET, bytes(damaged))
 
 
 @given(st.binary(max_size=100))
 def test_any_datagram_is_a_message_or_a_protocol_error(data: bytes) -> None:
     with pytest.raises(ProtocolError):
-        wire.unseal(SECRET, data)
+        wire.decode_datagram(SECRET, data)
 
 
 def test_datagram_size_is_limited_on_encode_and_decode() -> None:
     large = wire.GossipDatagram("n1", "n2", 1, Syn(tuple(Digest(f"n{n}", 1, 1, 1) for n in range(3_000))))
     with pytest.raises(ProtocolError, match="exceeds"):
-        wire.seal(SECRET, large)
+        wire.encode_datagram(SECRET, large)
     with pytest.raises(ProtocolError, match="too large"):
-        wire.unseal(SECRET, bytes(DATAGRAM_BYTES_MAX + 1))
+        wire.decode_datagram(SECRET, bytes(DATAGRAM_BYTES_MAX + 1))
 
 
 def test_replies_round_trip() -> None:

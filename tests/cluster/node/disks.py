@@ -12,8 +12,8 @@ from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.node.recovered import Recovered
-from cluster.node.segments import Segments
+from cluster.node.recovered import RecoveredState
+from cluster.node.segments import SegmentedLog
 from cluster.storage import segment_files, wal
 from cluster.telemetry.events import NodeReady
 
@@ -35,7 +35,7 @@ def small_segments(patch: pytest.MonkeyPatch) -> None:
 
 def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
     """Write one node's log, one entry per write. Each write records the previous entry as committed."""
-    log = Segments(directory)
+    log = SegmentedLog(directory)
     for index, entry in enumerate(ENTRIES[:count], 1):
         news = index == 1 or entry.term > ENTRIES[index - 2].term
         log.append(
@@ -47,16 +47,16 @@ def write(directory: Path, *, snapshot_at: int = 0, count: int = COUNT) -> None:
     log.close()
 
 
-def opened(directory: Path) -> Recovered:
+def read_log(directory: Path) -> RecoveredState:
     """Read the state that a node would start with, without repairing it. May raise `CorruptLog`."""
     replay, segments, snapshot = segment_files.read(directory)
-    replay.meet(snapshot, str(directory))
+    replay.reconcile(snapshot, str(directory))
     base = replay.first_index - 1, replay.base_term or 0
     cut_bytes = segments[-1].cut_bytes if segments else 0
-    return Recovered(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
+    return RecoveredState(replay.hard, replay.entries, cut_bytes, snapshot, base, replay.committed)
 
 
-def is_prefix(held: Recovered) -> bool:
+def is_prefix(held: RecoveredState) -> bool:
     """Return whether the log is a prefix of the written one, starting at its beginning or at a snapshot."""
     first, (last, _) = held.base[0], held.last
     covered = held.snapshot is None or held.snapshot.data == b"the state at %d" % held.snapshot.index
@@ -67,7 +67,7 @@ def is_prefix(held: Recovered) -> bool:
     )
 
 
-def found(node: str, held: Recovered) -> NodeReady:
+def ready_event(node: str, held: RecoveredState) -> NodeReady:
     """Build the event that the node reports at startup."""
     last_index, last_term = held.last
     return NodeReady(node, 1, 1, 1, held.hard.term, last_index, last_term, *held.committed, GROUP)
@@ -78,7 +78,7 @@ def zero_from(path: Path, offset: int) -> None:
     path.write_bytes(data[:offset] + bytes(len(data) - offset))
 
 
-def records_of(path: Path) -> list[int]:
+def record_offsets(path: Path) -> list[int]:
     """Return the offsets of the records, using only their length fields."""
     data, at, found = path.read_bytes(), wal.SEGMENT_HEADER_BYTES, []
     while data[at : at + 4] == wal.MARKER:
@@ -121,8 +121,8 @@ def damage(folder: Path, kind: str, dice: random.Random) -> None:
         case "lose a piece":
             path.write_bytes(data[:at] + data[at + length :])
         case "end at a record":
-            path = segment_files.segments_in(folder)[-1]
-            zero_from(path, dice.choice(records_of(path)))
+            path = segment_files.list_segments(folder)[-1]
+            zero_from(path, dice.choice(record_offsets(path)))
         case "remove":
             path.unlink()
         case "swap":

@@ -44,7 +44,7 @@ def free_ports(count: int) -> list[int]:
     return ports
 
 
-class Line(asyncio.Protocol):
+class ControlConnection(asyncio.Protocol):
     """The supervisor's end of one node's control connection."""
 
     def __init__(self, owner: Supervisor) -> None:
@@ -67,12 +67,12 @@ class Supervisor:
         self.path = str(path)
         self.events: list[Any] = []
         self.hellos: list[Hello] = []
-        self.lines: dict[NodeId, Line] = {}
+        self.lines: dict[NodeId, ControlConnection] = {}
         self._news: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._server: asyncio.Server | None = None
 
     async def open(self) -> None:
-        self._server = await asyncio.get_running_loop().create_unix_server(lambda: Line(self), self.path)
+        self._server = await asyncio.get_running_loop().create_unix_server(lambda: ControlConnection(self), self.path)
 
     async def close(self) -> None:
         for line in self.lines.values():
@@ -93,9 +93,11 @@ class Supervisor:
         for node in self.lines:
             self.tell(node, SetPlan(plan))
         for node in list(self.lines):
-            await self.heard("fault-ack", lambda e, n=node: e.node == n and e.version == plan.version, since=since)
+            await self.wait_for_event(
+                "fault-ack", lambda e, n=node: e.node == n and e.version == plan.version, since=since
+            )
 
-    async def heard(self, tag: str, wanted: Callable[[Any], bool] = lambda _: True, since: int = 0) -> Any:
+    async def wait_for_event(self, tag: str, wanted: Callable[[Any], bool] = lambda _: True, since: int = 0) -> Any:
         """Wait for the first event with this tag, from number `since` on, that satisfies `wanted`."""
         seen = since
         async with asyncio.timeout(PATIENCE_S):
@@ -108,12 +110,12 @@ class Supervisor:
 
     async def leader(self, nodes: list[NodeId], since: int = 0) -> RoleTaken:
         """Wait for the first leader role event from one of `nodes`, searching from event number `since`."""
-        return await self.heard("role", lambda e: e.role == "leader" and e.node in nodes, since)
+        return await self.wait_for_event("role", lambda e: e.role == "leader" and e.node in nodes, since)
 
     async def state(self, wanted: Callable[[NodeState], bool]) -> NodeState:
-        return await self.heard("state", wanted, since=len(self.events))
+        return await self.wait_for_event("state", wanted, since=len(self.events))
 
-    def take(self, line: Line, message: object) -> None:
+    def take(self, line: ControlConnection, message: object) -> None:
         """Handle a message from the node connected through `line`."""
         if isinstance(message, Hello):
             self.hellos.append(message)
@@ -194,13 +196,13 @@ class Processes:
             process.communicate()
 
 
-async def exit_of(process: subprocess.Popen[bytes]) -> tuple[int, str]:
+async def wait_for_exit(process: subprocess.Popen[bytes]) -> tuple[int, str]:
     """Wait for a process to exit, and return its exit code and standard error."""
     _, stderr = await asyncio.to_thread(process.communicate, timeout=PATIENCE_S)
     return process.returncode, stderr.decode()
 
 
-async def soon(holds: Callable[[], bool]) -> None:
+async def poll_until(holds: Callable[[], bool]) -> None:
     """Poll, with a deadline, for a condition that no event announces."""
     async with asyncio.timeout(PATIENCE_S):
         while not holds():  # noqa: ASYNC110 - the thing under test has no event for it

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 
 
 def test_flood_is_logged_as_one_line_with_a_count() -> None:
     told: list[str] = []
     now = [0]
-    complaints = Complaints(told.append, lambda: now[0])
+    complaints = WarningLog(told.append, lambda: now[0])
     for _ in range(100):
         complaints.add("garbage", "garbage on the port")
     assert told == ["garbage on the port"]
@@ -24,5 +24,5 @@ def test_flood_is_logged_as_one_line_with_a_count() -> None:
 
 def test_line_length_is_bounded() -> None:
     told: list[str] = []
-    Complaints(told.append, lambda: 0).add("garbage", "x" * 10_000)
+    WarningLog(told.append, lambda: 0).add("garbage", "x" * 10_000)
     assert len(told[0]) <= 300

@@ -15,13 +15,13 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node import control as control_module
 from cluster.node.control import ControlLink, connect
-from cluster.node.failures import NoSupervisor
+from cluster.node.failures import SupervisorUnreachable
 from cluster.telemetry.control import Batch, Goodbye, Hello, NodeOrder, SetPlan
 from cluster.telemetry.events import LeaderCommit, NodeState, TelemetryLost
 from tests.cluster.node.lab import Supervisor
 
 
-class Ears:
+class CallbackRecorder:
     """Records the callbacks of a node's control link."""
 
     def __init__(self) -> None:
@@ -47,24 +47,24 @@ def state(node: NodeId, at_us: int) -> NodeState:
 
 
 @pytest.fixture
-async def ears(supervisor: Supervisor) -> AsyncIterator[Ears]:
-    ears = Ears()
+async def ears(supervisor: Supervisor) -> AsyncIterator[CallbackRecorder]:
+    ears = CallbackRecorder()
     await connect(ears.link, supervisor.path, 3)
     yield ears
     ears.link.close()
 
 
-async def test_first_frame_identifies_the_node(ears: Ears, supervisor: Supervisor) -> None:
-    ears.link.urgent(commit(1))
+async def test_first_frame_identifies_the_node(ears: CallbackRecorder, supervisor: Supervisor) -> None:
+    ears.link.queue_event(commit(1))
     ears.link.flush()
-    await supervisor.heard("lcommit")
+    await supervisor.wait_for_event("lcommit")
     assert supervisor.hellos == [Hello("node", "n1", 3)]
 
 
-async def test_commands_are_delivered(ears: Ears, supervisor: Supervisor) -> None:
-    ears.link.urgent(commit(1))
+async def test_commands_are_delivered(ears: CallbackRecorder, supervisor: Supervisor) -> None:
+    ears.link.queue_event(commit(1))
     ears.link.flush()
-    await supervisor.heard("lcommit")
+    await supervisor.wait_for_event("lcommit")
     supervisor.tell("n1", SetPlan(FaultPlan(4)))
     supervisor.tell("n1", NodeOrder("transfer", "n2"))
     async with asyncio.timeout(10):
@@ -74,27 +74,27 @@ async def test_commands_are_delivered(ears: Ears, supervisor: Supervisor) -> Non
     assert ears.orders == [SetPlan(FaultPlan(4)), NodeOrder("transfer", "n2")]
 
 
-async def test_eof_ends_the_link(ears: Ears, supervisor: Supervisor) -> None:
-    ears.link.urgent(commit(1))
+async def test_eof_ends_the_link(ears: CallbackRecorder, supervisor: Supervisor) -> None:
+    ears.link.queue_event(commit(1))
     ears.link.flush()
-    await supervisor.heard("lcommit")
+    await supervisor.wait_for_event("lcommit")
     supervisor.hang_up("n1")
     async with asyncio.timeout(10):
         assert await ears.ended == ""
 
 
-async def test_invalid_message_ends_the_link(ears: Ears, supervisor: Supervisor) -> None:
-    ears.link.urgent(commit(1))
+async def test_invalid_message_ends_the_link(ears: CallbackRecorder, supervisor: Supervisor) -> None:
+    ears.link.queue_event(commit(1))
     ears.link.flush()
-    await supervisor.heard("lcommit")
+    await supervisor.wait_for_event("lcommit")
     supervisor.lines["n1"].transport.write(wire.CONTROL.encode(Goodbye()))
     async with asyncio.timeout(10):
         assert "Goodbye" in await ears.ended
 
 
 async def test_missing_supervisor_is_a_one_line_error(tmp_path: Path) -> None:
-    with pytest.raises(NoSupervisor, match="nowhere"):
-        await connect(Ears().link, str(tmp_path / "nowhere"), 1)
+    with pytest.raises(SupervisorUnreachable, match="nowhere"):
+        await connect(CallbackRecorder().link, str(tmp_path / "nowhere"), 1)
 
 
 class Wire:
@@ -119,7 +119,7 @@ class Wire:
 @pytest.fixture
 async def slow() -> tuple[ControlLink, Wire]:
     """Build a link whose supervisor has stopped reading."""
-    link, far_end = Ears().link, Wire()
+    link, far_end = CallbackRecorder().link, Wire()
     link.connection_made(far_end)  # type: ignore[arg-type]
     link.pause_writing()
     return link, far_end
@@ -128,7 +128,7 @@ async def slow() -> tuple[ControlLink, Wire]:
 async def test_only_the_newest_state_is_queued(slow: tuple[ControlLink, Wire]) -> None:
     link, far_end = slow
     for at_us in range(50):
-        link.periodic(state("n1", at_us))
+        link.queue_state(state("n1", at_us))
         link.flush()
     assert far_end.events == []
     link.resume_writing()
@@ -139,7 +139,7 @@ async def test_only_the_newest_state_is_queued(slow: tuple[ControlLink, Wire]) -
 async def test_urgent_events_are_queued_in_order(slow: tuple[ControlLink, Wire]) -> None:
     link, far_end = slow
     for index in range(1_000):
-        link.urgent(commit(index))
+        link.queue_event(commit(index))
         link.flush()
     link.resume_writing()
     assert far_end.events == [commit(index) for index in range(1_000)]
@@ -152,9 +152,9 @@ async def test_dropped_safety_events_are_reported_at_the_gap(
     monkeypatch.setattr(control_module, "URGENT_MAX", 300)
     link, far_end = slow
     for index in range(310):
-        link.urgent(commit(index))
+        link.queue_event(commit(index))
     link.resume_writing()
-    link.urgent(commit(1_000))
+    link.queue_event(commit(1_000))
     link.flush()
     kept, lost, after = far_end.events[:300], far_end.events[300], far_end.events[301:]
     assert kept == [commit(index) for index in range(300)]

@@ -13,14 +13,14 @@ import pytest
 
 from cluster.check.invariants import Monitors
 from cluster.core.errors import CorruptLog, NewerFormat
-from cluster.node.recovered import Recovered
+from cluster.node.recovered import RecoveredState
 from cluster.node.salvage import salvage
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 from cluster.storage import segment_files, wal
 from cluster.telemetry.events import LabOpened
 from tests.cluster.check.invariants.stream import opened as lab_opened
 from tests.cluster.node import disks
-from tests.cluster.node.disks import COUNT, ENTRIES, NODES, found, is_prefix, opened, records_of, zero_from
+from tests.cluster.node.disks import COUNT, ENTRIES, NODES, is_prefix, read_log, ready_event, record_offsets, zero_from
 from tests.marks import exhaustive_except
 from tests.released.samples import unpacked
 
@@ -33,7 +33,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
         disks.small_segments(patch)
         for node in NODES:
             disks.write(data / node, snapshot_at=40 if node == "n2" else 0)
-    assert [len(segment_files.segments_in(data / node)) for node in NODES] == [3, 2, 3]
+    assert [len(segment_files.list_segments(data / node)) for node in NODES] == [3, 2, 3]
     return data
 
 
@@ -44,14 +44,14 @@ def data(written: Path, tmp_path: Path) -> Path:
 
 def refusal(directory: Path) -> CorruptLog:
     with pytest.raises(CorruptLog) as caught:
-        opened(directory)
+        read_log(directory)
     return caught.value
 
 
 @pytest.mark.parametrize("node", NODES)
 def test_log_truncated_at_any_percent_is_rejected(data: Path, node: str) -> None:
     """Segments are preallocated, so a shorter file cannot be an unfinished write."""
-    path = segment_files.segments_in(data / node)[-1]
+    path = segment_files.list_segments(data / node)[-1]
     whole = path.read_bytes()
     for hundredth in range(100):
         length = len(whole) * hundredth // 100
@@ -60,29 +60,29 @@ def test_log_truncated_at_any_percent_is_rejected(data: Path, node: str) -> None
         assert refused.path == str(path)
         assert refused.offset <= length
     path.write_bytes(whole)
-    assert opened(data / node).last[0] == COUNT
+    assert read_log(data / node).last[0] == COUNT
 
 
 def test_node_rejects_a_truncated_log_and_suggests_recovery(data: Path) -> None:
-    path = segment_files.segments_in(data / "n1")[-1]
+    path = segment_files.list_segments(data / "n1")[-1]
     path.write_bytes(path.read_bytes()[:50_000])
     before = {each.name: each.read_bytes() for each in path.parent.iterdir()}
     with pytest.raises(CorruptLog, match=r"has 50000 bytes, expected 65536; use --damaged") as caught:
-        Segments(data / "n1")
+        SegmentedLog(data / "n1")
     assert (caught.value.path, caught.value.offset) == (str(path), 50_000)
     assert {each.name: each.read_bytes() for each in path.parent.iterdir()} == before
 
 
 @pytest.mark.parametrize("node", NODES)
 def test_missing_last_segment_is_detected(data: Path, node: str) -> None:
-    *_, before, last = segment_files.segments_in(data / node)
+    *_, before, last = segment_files.list_segments(data / node)
     last.unlink()
     refused = refusal(data / node)
     assert (refused.path, refused.reason) == (str(before), "the next segment is missing")
 
 
 def test_snapshot_without_a_log_is_rejected(data: Path) -> None:
-    for path in segment_files.segments_in(data / "n2"):
+    for path in segment_files.list_segments(data / "n2"):
         path.unlink()
     refused = refusal(data / "n2")
     assert (Path(refused.path).name, refused.reason) == (
@@ -95,8 +95,8 @@ def test_empty_new_segment_may_be_the_last(data: Path, monkeypatch: pytest.Monke
     """The process died after creating the next segment, before or after marking the previous one."""
     disks.small_segments(monkeypatch)
     for marked in (False, True):
-        log = Segments(data / "n1")
-        last = segment_files.segments_in(data / "n1")[-1]
+        log = SegmentedLog(data / "n1")
+        last = segment_files.list_segments(data / "n1")[-1]
         header = wal.decode_header(last.read_bytes(), "")
         replay = segment_files.read(data / "n1")[0]
         segment_files.create(
@@ -105,7 +105,7 @@ def test_empty_new_segment_may_be_the_last(data: Path, monkeypatch: pytest.Monke
         if marked:
             segment_files.mark_followed(last, header)
         log.close()
-        log = Segments(data / "n1")
+        log = SegmentedLog(data / "n1")
         log.close()
         assert log.recovered.last[0] == COUNT
         assert wal.decode_header(last.read_bytes(), "").followed
@@ -117,7 +117,7 @@ def test_entries_lost_to_truncation_are_reported_after_salvage(data: Path, nodes
     """If all logs are truncated, only the previous lab knows what was committed."""
     before = msgspec.structs.replace(lab_opened(), committed=COUNT - 1, committed_term=ENTRIES[-1].term)
     whole = {
-        segment_files.segments_in(data / node)[-1]: segment_files.segments_in(data / node)[-1].read_bytes()
+        segment_files.list_segments(data / node)[-1]: segment_files.list_segments(data / node)[-1].read_bytes()
         for node in nodes
     }
     lost = set()
@@ -136,9 +136,9 @@ def test_entries_lost_to_truncation_are_reported_after_salvage(data: Path, nodes
 
 def test_truncated_log_of_an_earlier_release_is_rejected(tmp_path: Path) -> None:
     node = unpacked("data-wal2.tar.gz", tmp_path) / "d" / "n1"
-    (path,) = segment_files.segments_in(node)
+    (path,) = segment_files.list_segments(node)
     whole = path.read_bytes()
-    assert opened(node).last[0] > 0
+    assert read_log(node).last[0] > 0
     for hundredth in range(100):
         path.write_bytes(whole[: len(whole) * hundredth // 100])
         assert refusal(node).path == str(path)
@@ -146,11 +146,11 @@ def test_truncated_log_of_an_earlier_release_is_rejected(tmp_path: Path) -> None
 
 def test_older_log_is_marked_when_opened(data: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     disks.small_segments(monkeypatch)
-    paths = segment_files.segments_in(data / "n1")
+    paths = segment_files.list_segments(data / "n1")
     for path in paths:
         header = wal.decode_header(path.read_bytes(), "")
         segment_files.overwrite(path, wal.SegmentHeader(header.number, header.first_sequence, header.salt).encode(), 0)
-    Segments(data / "n1").close()
+    SegmentedLog(data / "n1").close()
     assert [wal.decode_header(path.read_bytes(), "").followed for path in paths] == [True, True, False]
     paths[-1].unlink()
     assert "missing" in refusal(data / "n1").reason
@@ -159,26 +159,28 @@ def test_older_log_is_marked_when_opened(data: Path, monkeypatch: pytest.MonkeyP
 # ---- all kinds of damage ---------------------------------------------------------------------------------------------
 
 
-def red(held: dict[str, Recovered], lab: LabOpened | None = None) -> str:
+def red(held: dict[str, RecoveredState], lab: LabOpened | None = None) -> str:
     """Return the violations that the monitors report when nodes start with these logs."""
     monitors = Monitors()
     monitors.feed(lab or lab_opened())
-    return " ".join(violation.evidence for node, each in held.items() for violation in monitors.feed(found(node, each)))
+    return " ".join(
+        violation.evidence for node, each in held.items() for violation in monitors.feed(ready_event(node, each))
+    )
 
 
-def may_be_forgotten(held: dict[str, Recovered]) -> bool:
+def may_be_forgotten(held: dict[str, RecoveredState]) -> bool:
     """Return whether two of the three nodes could elect a leader that lacks a committed entry (§5.4.1)."""
     known = max(each.committed[0] for each in held.values())
     ends = [each.last[::-1] for each in held.values()]
     return any(max(pair)[1] < known for pair in combinations(ends, 2))
 
 
-def after(damage: str, data: Path) -> dict[str, Recovered]:
+def after(damage: str, data: Path) -> dict[str, RecoveredState]:
     """Return the nodes that start, each with a prefix of the log. The others must fail and name their own file."""
     held, refused = {}, {}
     for node in NODES:
         try:
-            held[node] = opened(data / node)
+            held[node] = read_log(data / node)
         except CorruptLog as error:
             refused[node] = Path(error.path)
         except NewerFormat as error:  # in a snapshot, a corrupted version looks like a future one
@@ -211,9 +213,9 @@ def test_damaged_log_is_a_prefix_or_is_rejected(data: Path, seeds: range) -> Non
 def test_entries_lost_by_a_majority_are_reported(data: Path) -> None:
     """A log zeroed from some record on looks, to a single node, like a log that ends there."""
     for node in ("n1", "n3"):
-        path = segment_files.segments_in(data / node)[-1]
-        zero_from(path, records_of(path)[5])
-    held = {node: opened(data / node) for node in NODES}
+        path = segment_files.list_segments(data / node)[-1]
+        zero_from(path, record_offsets(path)[5])
+    held = {node: read_log(data / node) for node in NODES}
     ends = [each.last[0] for each in held.values()]
     assert ends[0] == ends[2] < ends[1] == COUNT
     assert red(held) == (

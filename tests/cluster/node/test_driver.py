@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from cluster.clock.lab_clock import PARTS, LabClockSetter
-from cluster.core.effects import Answer, Effect, FromPeer, Order, ReplicaInput, Report, SendGossip, SendPeer
-from cluster.core.errors import NotNow, UsageError
+from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
+from cluster.core.effects import Effect, FromPeer, Order, ReplicaInput, Report, SendGossip, SendPeer, SendReply
+from cluster.core.errors import TemporarilyUnavailable, UsageError
 from cluster.core.gossip.messages import Syn
 from cluster.core.kv.ops import Reply
 from cluster.core.raft.messages import TimeoutNow
@@ -19,7 +19,7 @@ from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
 from cluster.core.types import MS, SECOND, Micros, Role
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.node import driver as driver_module
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.driver import Driver
 from cluster.node.fault_shim import FaultShim
 from cluster.telemetry.events import ClockGap, FaultHeard, RoleTaken
@@ -57,7 +57,7 @@ class Script:
         return self.due
 
 
-class Around:
+class FakeEnvironment:
     """A fake transport, storage and control link that records the driver's calls in order."""
 
     telemetry_lost = 0
@@ -111,7 +111,7 @@ class Bench:
     """A driver with fake surroundings and a clock that the test controls."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch | None) -> None:
-        self.replica, self.around, self.lab_clock = Script(), Around(), LabClockSetter()
+        self.replica, self.around, self.lab_clock = Script(), FakeEnvironment(), LabClockWriter()
         self.now = START
         self.errors: list[BaseException] = []
         if monkeypatch is not None:
@@ -122,7 +122,7 @@ class Bench:
             freeze_gap_us=100 * MS,
             lab_clock=self.lab_clock,
             shim=FaultShim("n1", random.Random(1)),
-            complaints=Complaints(lambda text: None, lambda: 0),
+            complaints=WarningLog(lambda text: None, lambda: 0),
             control=self.around,  # type: ignore[arg-type]
             broken=self.errors.append,
         )
@@ -156,13 +156,13 @@ async def test_pause_is_reported_to_the_replica_first(bench: Bench) -> None:
 
 
 async def test_lab_freeze_leaves_no_gap_but_a_concurrent_pause_does(bench: Bench) -> None:
-    bench.lab_clock.run(0, bench.now)
-    bench.lab_clock.run(PARTS, bench.now + 2 * SECOND)
+    bench.lab_clock.set_speed(0, bench.now)
+    bench.lab_clock.set_speed(REAL_TIME_SPEED, bench.now + 2 * SECOND)
     bench.replica.due = START + 150 * MS
     bench.turn(after_us=2 * SECOND + 20 * MS)
     assert (bench.replica.inputs, bench.did(ClockGap)) == ([], [])
-    bench.lab_clock.run(0, bench.now)
-    bench.lab_clock.run(PARTS, bench.now + 2 * SECOND)
+    bench.lab_clock.set_speed(0, bench.now)
+    bench.lab_clock.set_speed(REAL_TIME_SPEED, bench.now + 2 * SECOND)
     bench.turn(after_us=5 * SECOND)
     assert bench.did(ClockGap) == [ClockGap("n1", bench.now, 3 * SECOND)]
 
@@ -213,7 +213,7 @@ async def test_effects_are_performed_in_order(bench: Bench) -> None:
         SendPeer("n2", TimeoutNow(2)),
         Report(RoleChanged(Role.LEADER, 2, "n1", "elected")),
         SendGossip("n2", Syn(())),
-        Answer(99, Reply("ok")),
+        SendReply(99, Reply("ok")),
     ]
     bench.driver.state = lambda: "of a leader"  # type: ignore[method-assign,assignment,return-value]
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
@@ -269,7 +269,7 @@ async def test_timer_triggers_the_tick() -> None:
     ("refusal", "answer"),
     [
         (None, (5, "", False)),
-        (NotNow("not leader"), (5, "not leader", True)),
+        (TemporarilyUnavailable("not leader"), (5, "not leader", True)),
         (UsageError("nothing to change"), (5, "nothing to change", False)),
     ],
 )
@@ -277,10 +277,10 @@ async def test_caller_waiting_for_a_command_gets_a_response(
     bench: Bench, refusal: UsageError | None, answer: tuple[int, str, bool]
 ) -> None:
     bench.replica.refusal = refusal
-    bench.driver.inbox.order("add", "n4", 5)
+    bench.driver.inbox.add_command("add", "n4", 5)
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]
     assert bench.replica.inputs == ([] if refusal else [Order("add", "n4")])
-    bench.driver.inbox.order("rumour", "x")  # no caller is waiting
+    bench.driver.inbox.add_command("rumour", "x")  # no caller is waiting
     bench.turn(after_us=1)
     assert bench.did(tuple) == [answer]

@@ -18,12 +18,12 @@ def inbox() -> Inbox:
 
 
 def test_step_takes_disk_completions_first_and_requests_as_one_batch(inbox: Inbox) -> None:
-    inbox.clients([FromClient(1, Get("a"))])
+    inbox.add_requests([FromClient(1, Get("a"))])
     inbox.peer("n2", [TimeoutNow(1)])
-    inbox.clients([FromClient(2, Get("b"))])
-    inbox.order("transfer", "n2")
-    inbox.durable(4)
-    inbox.durable(7)
+    inbox.add_requests([FromClient(2, Get("b"))])
+    inbox.add_command("transfer", "n2")
+    inbox.mark_durable(4)
+    inbox.mark_durable(7)
     disk, order, peer, clients = inbox.take()
     assert disk == Persisted(7)
     assert order == Order("transfer", "n2")
@@ -37,10 +37,10 @@ def test_step_takes_disk_completions_first_and_requests_as_one_batch(inbox: Inbo
 def test_every_input_wakes_the_driver(inbox: Inbox) -> None:
     woken: list[int] = []
     inbox = Inbox(wake=lambda: woken.append(1))
-    inbox.clients([FromClient(1, Get("a"))])
+    inbox.add_requests([FromClient(1, Get("a"))])
     inbox.peer("n2", [TimeoutNow(1)])
-    inbox.order("rumour", "x")
-    inbox.durable(1)
+    inbox.add_command("rumour", "x")
+    inbox.mark_durable(1)
     assert len(woken) == 4
 
 
@@ -49,19 +49,19 @@ def test_limits_are_enforced_and_drops_counted(inbox: Inbox, monkeypatch: pytest
         monkeypatch.setattr(inbox_module, name, 2)
     for number in range(3):
         inbox.peer("n2", [TimeoutNow(number)])
-        inbox.order("rumour", str(number))
+        inbox.add_command("rumour", str(number))
         assert inbox.room == max(0, 2 - number)
         if inbox.room:
-            inbox.clients([FromClient(number, Get("a"))])
+            inbox.add_requests([FromClient(number, Get("a"))])
         else:
-            inbox.refused()
+            inbox.count_rejection()
     assert inbox.overflowed == 3
     assert inbox.received == 3
     assert len(inbox) == 6
 
 
 def test_flood_is_split_over_several_steps(inbox: Inbox) -> None:
-    for number in range(inbox_module.TURN_MAX + 1):
+    for number in range(inbox_module.STEP_INPUTS_MAX + 1):
         inbox.peer("n2", [TimeoutNow(number)])
-    assert len(inbox.take()) == inbox_module.TURN_MAX
+    assert len(inbox.take()) == inbox_module.STEP_INPUTS_MAX
     assert len(inbox.take()) == 1

@@ -12,7 +12,7 @@ from cluster.core.kv.ops import Branch, Cas, Compare, Get, KeyValue, Page, Put, 
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND
 from cluster.workload.kv_client import KeyValueClient
-from cluster.workload.route import Route
+from cluster.workload.route import Router
 from tests.cluster.node.lab import Nodes, Supervisor
 
 TRIO = ["n1", "n2", "n3"]
@@ -21,7 +21,7 @@ TRIO = ["n1", "n2", "n3"]
 @contextlib.asynccontextmanager
 async def program(nodes: Nodes, policy: ClientPolicy = ClientPolicy()) -> AsyncIterator[KeyValueClient]:
     spec = nodes.specs["n1"]
-    route = Route("c1", spec.members, spec.voters, spec.secret, random.Random(5))
+    route = Router("c1", spec.members, spec.voters, spec.secret, random.Random(5))
     yield KeyValueClient(route, policy, 5 * SECOND)
     route.close()
 
@@ -35,12 +35,12 @@ async def test_transaction_and_range_read_at_its_revision(trio: Nodes, superviso
     await supervisor.leader(TRIO)
     async with program(trio) as client:
         transfer = Txn((Compare("a", "version", "=", 0),), (Put("a", "1"), Put("b", "2")), (Range("a"),))
-        first, again = await client.ask(transfer), await client.ask(transfer)
+        first, again = await client.request(transfer), await client.request(transfer)
         assert isinstance(first.body, Branch)
         assert isinstance(again.body, Branch)
         assert (first.body.succeeded, again.body.succeeded) == (True, False)
-        await client.ask(Put("a", "9"))
-        past = await client.ask(Range("a", None, revision=first.revision))
+        await client.request(Put("a", "9"))
+        past = await client.request(Range("a", None, revision=first.revision))
         assert isinstance(past.body, Page)
         assert [(item.key, item.value) for item in past.body.items] == [("a", "1"), ("b", "2")]
 
@@ -50,7 +50,7 @@ async def test_watcher_sees_leased_key_created_and_expired(trio: Nodes, supervis
     async with program(trio) as client, program(trio) as observer:
         watch = observer.watch(*span.of_prefix("members/"), revision=1)
         lease = await client.grant(300 * MS)
-        assert (await client.ask(Put("members/c1", "here", lease.id))).outcome == "ok"
+        assert (await client.request(Put("members/c1", "here", lease.id))).outcome == "ok"
         assert await taken(watch, 1) == [("members/c1", "here", 1)]
         # Without keep-alives, the lease expires on the leader's clock.
         assert await taken(watch, 1) == [("members/c1", "", 0)]
@@ -72,5 +72,5 @@ async def test_watch_resumes_when_its_node_stops(trio: Nodes, supervisor: Superv
         assert reply.outcome == "ok"
         assert reply.swapped
         assert await taken(watch, 1) == [("k", "2", 2)]
-        assert (await client.ask(Get("k", "serializable"))).outcome == "ok"
+        assert (await client.request(Get("k", "serializable"))).outcome == "ok"
         await watch.aclose()  # type: ignore[attr-defined]

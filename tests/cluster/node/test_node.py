@@ -15,10 +15,10 @@ from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
-from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_GOOD
+from cluster.node.node import EXIT_DEFECT, EXIT_ENVIRONMENT, EXIT_OK
 from cluster.telemetry.control import NodeOrder
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import Nodes, Supervisor, soon
+from tests.cluster.node.lab import Nodes, Supervisor, poll_until
 from tests.marks import interpreted
 
 TRIO = ["n1", "n2", "n3"]
@@ -46,7 +46,7 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
         assert (await client.request(Get("k"), 5 * SECOND)).value == "1"
         assert (await client.request(Cas("k", "0", "2"), 5 * SECOND)).swapped is False
     for node in TRIO:
-        ready = await supervisor.heard("ready", lambda e, n=node: e.node == n)
+        ready = await supervisor.wait_for_event("ready", lambda e, n=node: e.node == n)
         assert (ready.epoch, ready.recovered) == (1, 0)
         state = await supervisor.state(lambda s, n=node: s.node == n and s.applied >= 2)
         assert state.leader == leader.node
@@ -58,7 +58,7 @@ async def test_three_nodes_elect_a_leader_and_serve(trio: Nodes, supervisor: Sup
 async def test_follower_redirects_the_client(trio: Nodes, supervisor: Supervisor) -> None:
     leader = await supervisor.leader(TRIO)
     follower = next(node for node in TRIO if node != leader.node)
-    await supervisor.heard("role", lambda e: e.node == follower and e.leader == leader.node)
+    await supervisor.wait_for_event("role", lambda e: e.node == follower and e.leader == leader.node)
     with client_of(trio, follower) as client:
         reply = await client.request(Put("k", "1"), 5 * SECOND)
     assert (reply.outcome, reply.leader) == ("fail", leader.node)
@@ -90,7 +90,7 @@ async def test_restarted_node_recovers_from_disk(trio: Nodes, supervisor: Superv
     await supervisor.state(lambda e: e.node == leader.node and e.applied >= 21 and not e.disk_busy_us)
     since = len(supervisor.events)
     await trio.restart(leader.node)
-    ready = await supervisor.heard("ready", lambda e: e.node == leader.node and e.epoch == 2, since)
+    ready = await supervisor.wait_for_event("ready", lambda e: e.node == leader.node and e.epoch == 2, since)
     assert ready.recovered >= 21
     assert ready.term >= leader.term
     await supervisor.state(lambda s: s.node == leader.node and s.epoch == 2 and s.applied >= 21)
@@ -117,7 +117,7 @@ async def test_leader_with_a_hung_disk_is_replaced(trio: Nodes, supervisor: Supe
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault(old.node, disk="hang"),)))
     with client_of(trio, old.node) as client:
         await client.request(Put("k", "v"), 2 * SECOND)
-    await supervisor.heard("stall", lambda e: e.node == old.node, since)
+    await supervisor.wait_for_event("stall", lambda e: e.node == old.node, since)
     new = await supervisor.leader([node for node in TRIO if node != old.node], since)
     await supervisor.plan(FaultPlan(2))
     with client_of(trio, new.node) as client:
@@ -135,7 +135,7 @@ async def test_follower_with_a_failing_disk_warns_and_catches_up_when_healed(
     with client_of(trio, leader.node) as client:
         reply = await client.request(Put("k", "v"), 5 * SECOND)
     assert reply.outcome == "ok", "a majority has working disks"
-    complaint = await supervisor.heard("complaint", lambda e: e.node == ill, since)
+    complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == ill, since)
     assert "input/output" in complaint.what
     await supervisor.plan(FaultPlan(2))
     await supervisor.state(lambda s: s.node == ill and s.applied >= reply.revision + 1 and s.disk_busy_us == 0)
@@ -161,7 +161,7 @@ async def test_fault_plan_in_the_spec_applies_from_startup(trio: Nodes, supervis
     trio.specs["n3"] = msgspec.structs.replace(trio.specs["n3"], epoch=2, plan=isolation(9, "n3"))
     since = len(supervisor.events)
     trio.start("n3")
-    await supervisor.heard("fault-ack", lambda e: e.node == "n3" and e.version == 9, since)
+    await supervisor.wait_for_event("fault-ack", lambda e: e.node == "n3" and e.version == 9, since)
     state = await supervisor.state(lambda s: s.node == "n3" and s.epoch == 2 and s.dropped != ())
     assert state.leader is None
 
@@ -171,7 +171,7 @@ async def test_older_plan_is_ignored(trio: Nodes, supervisor: Supervisor) -> Non
     await supervisor.plan(FaultPlan(5, nodes=(NodeFault("n1", skew_us=300 * MS),)))
     since = len(supervisor.events)
     trio.nodes["n1"]._set_plan(FaultPlan(4))
-    await supervisor.heard("fault-ack", lambda e: e.node == "n1" and e.version == 5, since)
+    await supervisor.wait_for_event("fault-ack", lambda e: e.node == "n1" and e.version == 5, since)
     assert (await supervisor.state(lambda s: s.node == "n1")).skew_us == 300 * MS
 
 
@@ -179,7 +179,7 @@ async def test_rumour_reaches_every_node(trio: Nodes, supervisor: Supervisor) ->
     await supervisor.leader(TRIO)
     supervisor.tell("n1", NodeOrder("rumour", "the coffee is ready"))
     for node in TRIO:
-        heard = await supervisor.heard("rumour", lambda e, n=node: e.node == n)
+        heard = await supervisor.wait_for_event("rumour", lambda e, n=node: e.node == n)
         assert (heard.origin, heard.text) == ("n1", "the coffee is ready")
 
 
@@ -197,7 +197,7 @@ async def test_rejected_command_causes_a_warning_not_a_crash(trio: Nodes, superv
 
     driver._replica.handle = refuse  # type: ignore[method-assign]
     supervisor.tell("n1", NodeOrder("rumour", "x"))
-    complaint = await supervisor.heard("complaint", lambda e: e.node == "n1")
+    complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == "n1")
     assert complaint.what == "rumour rejected: no room"
     await supervisor.state(lambda s: s.node == "n1" and s.leader is not None)
 
@@ -216,7 +216,7 @@ async def test_port_in_use_stops_the_node_with_a_one_line_error(trio: Nodes, sup
     twin = Nodes({"n1": squatter})
     twin.start("n1")
     assert await twin.runs["n1"] == EXIT_ENVIRONMENT
-    complaint = await supervisor.heard("complaint")
+    complaint = await supervisor.wait_for_event("complaint")
     assert complaint.what.endswith("is in use")
 
 
@@ -232,7 +232,7 @@ async def test_full_disk_stops_the_node_and_is_reported(trio: Nodes, supervisor:
         old, NodeOrder("transfer", next(node for node in TRIO if node != old))
     )  # the new term must be persisted
     assert await trio.runs.pop(old) == EXIT_ENVIRONMENT
-    complaint = await supervisor.heard("complaint", lambda e: e.node == old)
+    complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == old)
     assert complaint.what == f"{trio.specs[old].data_dir}: No space left on device"
 
 
@@ -245,14 +245,14 @@ async def test_invariant_violation_stops_the_node(
     assert node._driver is not None
     node._driver._replica.handle = None  # type: ignore[assignment, method-assign]
     assert await trio.runs.pop("n1") == EXIT_DEFECT
-    complaint = await supervisor.heard("complaint", lambda e: e.node == "n1")
+    complaint = await supervisor.wait_for_event("complaint", lambda e: e.node == "n1")
     assert complaint.what.startswith("internal error: TypeError")
     assert "Traceback" in capfd.readouterr().err
 
 
 async def test_stopped_node_releases_its_port_and_files(trio: Nodes, supervisor: Supervisor) -> None:
     await supervisor.leader(TRIO)
-    assert await trio.stop("n1") == EXIT_GOOD
+    assert await trio.stop("n1") == EXIT_OK
     trio.start("n1")
-    await soon(lambda: sum(hello.name == "n1" for hello in supervisor.hellos) == 2)
+    await poll_until(lambda: sum(hello.name == "n1" for hello in supervisor.hellos) == 2)
     await supervisor.state(lambda s: s.node == "n1")

@@ -15,7 +15,7 @@ from cluster.core.types import MS, SECOND
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.storage import wal
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import Processes, Supervisor, exit_of, specs
+from tests.cluster.node.lab import Processes, Supervisor, specs, wait_for_exit
 
 pytestmark = pytest.mark.processes
 
@@ -36,7 +36,7 @@ async def test_process_exits_when_the_control_connection_closes(
     await supervisor.leader(["n1"])
     supervisor.hang_up("n1")
     began = asyncio.get_running_loop().time()
-    assert await exit_of(process) == (0, "")
+    assert await wait_for_exit(process) == (0, "")
     assert asyncio.get_running_loop().time() - began < 0.5
 
 
@@ -45,7 +45,7 @@ async def test_exit_does_not_wait_for_a_hung_disk(run_dir: Path, supervisor: Sup
     await supervisor.leader(["n1"])
     await supervisor.plan(FaultPlan(1, nodes=(NodeFault("n1", disk="hang"),)))
     supervisor.hang_up("n1")
-    assert (await exit_of(process))[0] == 0
+    assert (await wait_for_exit(process))[0] == 0
 
 
 async def test_sigterm_stops_the_node_and_sigint_does_not(
@@ -56,7 +56,7 @@ async def test_sigterm_stops_the_node_and_sigint_does_not(
     process.send_signal(signal.SIGINT)
     await supervisor.state(lambda s: s.node == "n1")
     process.send_signal(signal.SIGTERM)
-    assert await exit_of(process) == (0, "")
+    assert await wait_for_exit(process) == (0, "")
 
 
 async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Supervisor, processes: Processes) -> None:
@@ -68,18 +68,18 @@ async def test_damaged_log_is_a_one_line_error(run_dir: Path, supervisor: Superv
         assert (await client.request(Put("k", str(number)), 5 * SECOND)).outcome == "ok"
     client.close()
     process.kill()
-    await exit_of(process)
+    await wait_for_exit(process)
     path = flip(Path(spec.data_dir), wal.SEGMENT_HEADER_BYTES + wal.RECORD_HEADER_BYTES)
-    code, line = await exit_of(processes.start(msgspec.structs.replace(spec, epoch=2)))
+    code, line = await wait_for_exit(processes.start(msgspec.structs.replace(spec, epoch=2)))
     assert code == 4
     assert line.count("\n") == 1
     assert f"{path}: corrupt record at offset {wal.SEGMENT_HEADER_BYTES}" in line
-    complaint = await supervisor.heard("complaint")
+    complaint = await supervisor.wait_for_event("complaint")
     assert "corrupt record" in complaint.what
 
 
 async def test_node_does_not_start_without_a_supervisor(run_dir: Path, processes: Processes) -> None:
-    code, line = await exit_of(processes.start(specs(run_dir, 1)["n1"]))
+    code, line = await wait_for_exit(processes.start(specs(run_dir, 1)["n1"]))
     assert code == 4
     assert line.count("\n") == 1
     assert "control socket" in line
@@ -87,7 +87,7 @@ async def test_node_does_not_start_without_a_supervisor(run_dir: Path, processes
 
 @pytest.mark.parametrize("spec", [b"", b"\xc1", b"\x80"])
 async def test_malformed_spec_is_a_usage_error(processes: Processes, spec: bytes) -> None:
-    code, line = await exit_of(processes.start_from("n1", spec))
+    code, line = await wait_for_exit(processes.start_from("n1", spec))
     assert code == 2
     assert line.count("\n") == 1
 
@@ -104,13 +104,15 @@ async def test_paused_follower_detects_the_pause_and_starts_no_election(
         await supervisor.state(lambda s, node=follower: s.node == node and s.leader == leader.node)
     since = len(supervisor.events)
     os.kill(processes.running[frozen].pid, signal.SIGSTOP)
-    convicted = await supervisor.heard("verdict", lambda e: e.node == leader.node and e.subject == frozen, since)
+    convicted = await supervisor.wait_for_event(
+        "verdict", lambda e: e.node == leader.node and e.subject == frozen, since
+    )
     assert convicted.convicted
     thawed = len(supervisor.events)
     os.kill(processes.running[frozen].pid, signal.SIGCONT)
-    gap = await supervisor.heard("gap", lambda e: e.node == frozen, since)
+    gap = await supervisor.wait_for_event("gap", lambda e: e.node == frozen, since)
     assert gap.gap_us >= 300 * MS
-    await supervisor.heard("verdict", lambda e: e.node == leader.node and e.subject == frozen, thawed)
+    await supervisor.wait_for_event("verdict", lambda e: e.node == leader.node and e.subject == frozen, thawed)
     await supervisor.state(lambda s: s.node == frozen and s.leader == leader.node and s.at_us > gap.at_us + 400 * MS)
     roles = [e for e in supervisor.events[since:] if type(e).__name__ == "RoleTaken"]
     assert roles == []
@@ -123,7 +125,7 @@ async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Su
     for epoch in (1, 2, 3):
         process = processes.start(msgspec.structs.replace(spec, epoch=epoch))
         since = len(supervisor.events)
-        await supervisor.heard("role", lambda e: e.role == "leader", since)
+        await supervisor.wait_for_event("role", lambda e: e.role == "leader", since)
         client = Connection("c1", spec.members["n1"], spec.secret)
         for key, value in acked.items():
             assert (await client.request(Get(key), 5 * SECOND)).value == value
@@ -131,7 +133,7 @@ async def test_acknowledged_writes_survive_sigkill(run_dir: Path, supervisor: Su
         writes = [asyncio.create_task(client.request(Put(key, value), 5 * SECOND)) for key, value in batch.items()]
         await asyncio.wait(writes, return_when=asyncio.FIRST_COMPLETED)
         process.kill()
-        await exit_of(process)
+        await wait_for_exit(process)
         replies = await asyncio.gather(*writes)
         assert {reply.outcome for reply in replies} <= {"ok", "unknown"}
         acked |= {key: batch[key] for key, reply in zip(batch, replies, strict=True) if reply.outcome == "ok"}
@@ -167,4 +169,4 @@ async def test_nodes_run_when_forked_from_a_preloaded_parent(
         await supervisor.state(lambda s, n=node: s.node == n and s.leader == leader.node)
     for node in ("n1", "n2", "n3"):
         supervisor.hang_up(node)
-    assert await exit_of(parent) == (0, "")
+    assert await wait_for_exit(parent) == (0, "")

@@ -7,17 +7,17 @@ from types import SimpleNamespace
 from typing import cast
 
 from cluster.core.effects import FromPeer, SendPeer
-from cluster.core.raft.messages import Append, Appended, RequestVote
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVote
 from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.wire import PEER
 from cluster.node.fault_shim import FaultShim
-from cluster.node.recorder import Recorder
+from cluster.node.recorder import StepRecorder
 from cluster.node.transport import Transport
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 from cluster.telemetry.turns import RECORD
 
-BEAT, ANSWER = Append(1, 0, 0, (), 0, 1), Appended(1, True, 0, 0, 0, 1)
+BEAT, ANSWER = AppendEntries(1, 0, 0, (), 0, 1), AppendEntriesResponse(1, True, 0, 0, 0, 1)
 
 
 async def test_duplicated_message_is_recorded_twice() -> None:
@@ -26,9 +26,9 @@ async def test_duplicated_message_is_recorded_twice() -> None:
     replica = SimpleNamespace(
         node="n1", raft=None, role=SimpleNamespace(value="follower"), handle=lambda input, now: effects
     )
-    recorder = Recorder(cast(Replica, replica), cast(Transport, None), told.append, 0, RECORD)
+    recorder = StepRecorder(cast(Replica, replica), cast(Transport, None), told.append, 0, RECORD)
     shim = FaultShim("n1", random.Random(1))
-    shim.doubled = recorder.doubled
+    shim.doubled = recorder.record_duplicate
     shim.apply(FaultPlan(1, (LinkFault("n1", "n2", duplicate=1.0),)), 0)
     for message in (BEAT, RequestVote(2, 0, 0)):
         for effect in recorder.handle(FromPeer("n2", message), 0):

@@ -15,7 +15,7 @@ from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
 from cluster.node.recovery import Recovery, recover
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 from cluster.storage import snapshot_files
 
 GROUP = Membership(("n1", "n2", "n3"))
@@ -25,7 +25,7 @@ def survivor(path: Path, *, snapshot_at: int = 0) -> Path:
     """Write a node with a no-op, four writes, a configuration and, optionally, a snapshot."""
     writes = [Entry(2, EntryKind.COMMAND, encode_write(Put(f"k{number}", str(number)))) for number in range(4)]
     entries = (Entry(1, EntryKind.NOOP, b""), *writes, Entry(2, EntryKind.CONFIG, encode_membership(GROUP)))
-    log = Segments(path)
+    log = SegmentedLog(path)
     log.append([Persist(1, HardState(3, "n2"), None, 1, entries)])
     if snapshot_at:
         store = Store()
@@ -43,7 +43,7 @@ def test_new_nodes_start_with_all_of_the_survivors_data(tmp_path: Path, snapshot
     assert done == Recovery(6, 2, 6 - snapshot_at, 4, 0, ("n1", "n2", "n3"))
     images = set()
     for node in done.nodes:
-        log = Segments(tmp_path / "new" / node)
+        log = SegmentedLog(tmp_path / "new" / node)
         log.close()
         held = log.recovered
         assert held.snapshot is not None
@@ -65,13 +65,13 @@ def test_unrecoverable_directory_is_rejected_and_nothing_is_created(tmp_path: Pa
     with pytest.raises(UsageError, match="contains no log"):
         recover(tmp_path / "nowhere", tmp_path / "new", 3)
     assert not (tmp_path / "nowhere").exists()
-    Segments(tmp_path / "empty").close()
+    SegmentedLog(tmp_path / "empty").close()
     with pytest.raises(UsageError, match="no log entries"):
         recover(tmp_path / "empty", tmp_path / "new", 3)
     held = survivor(tmp_path / "n3")
     with pytest.raises(UsageError, match="is not empty"):
         recover(held, tmp_path, 3)
-    running = Segments(held)
+    running = SegmentedLog(held)
     with pytest.raises(StorageFailed, match="locked by another process"):
         recover(held, tmp_path / "new", 3)
     running.close()
@@ -117,4 +117,4 @@ def test_concurrent_recovery_to_one_target_is_rejected_and_removes_nothing(
         recover(held, tmp_path / "new", 3)
     assert {path.name for path in (tmp_path / "new").iterdir()} == set(first[0].nodes)
     for node in first[0].nodes:
-        Segments(tmp_path / "new" / node).close()
+        SegmentedLog(tmp_path / "new" / node).close()

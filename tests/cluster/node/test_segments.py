@@ -15,7 +15,7 @@ from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.node.failures import StorageFailed
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 from cluster.storage import snapshot_files, wal
 from cluster.storage.segment_files import SEGMENT_BYTES_FIRST
 
@@ -25,28 +25,28 @@ def entry(index: int, size: int = 20) -> Persist:
     return Persist(index, HardState(index, "n1"), None, index, (Entry(index, 1, data),))
 
 
-def recovered_indexes(segments: Segments) -> list[int]:
+def recovered_indexes(segments: SegmentedLog) -> list[int]:
     return [int.from_bytes(each.data[:8], "big") for each in segments.recovered.entries]
 
 
 def test_appended_entries_are_recovered(tmp_path: Path) -> None:
-    log = Segments(tmp_path / "n1")
+    log = SegmentedLog(tmp_path / "n1")
     assert (log.recovered.hard, log.recovered.entries) == (HardState(), [])
     log.append([entry(1), entry(2)])
     log.append([entry(3)])
     log.close()
-    log = Segments(tmp_path / "n1")
+    log = SegmentedLog(tmp_path / "n1")
     assert recovered_indexes(log) == [1, 2, 3]
     assert log.recovered.hard == HardState(3, "n1")
     log.append([entry(4)])
     log.close()
-    log = Segments(tmp_path / "n1")
+    log = SegmentedLog(tmp_path / "n1")
     assert recovered_indexes(log) == [1, 2, 3, 4]
     log.close()
 
 
 def test_final_record_stores_the_commit_index_if_it_advanced(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), entry(2)])
     log.record_commit(3)  # which this log lacks
     log = reopened(log, tmp_path)
@@ -62,29 +62,29 @@ def test_final_record_stores_the_commit_index_if_it_advanced(tmp_path: Path) -> 
 
 
 def test_full_segment_rolls_over(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     for index in range(1, 31):
         log.append([entry(index, size=40_000)])
     log.close()
     sizes = [path.stat().st_size for path in sorted(tmp_path.glob("wal-*"))]
     assert sizes[:2] == [SEGMENT_BYTES_FIRST, 4 * SEGMENT_BYTES_FIRST]
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == list(range(1, 31))
     log.close()
 
 
 def test_oversized_write_gets_its_own_segment(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1, size=3_000_000)])
     log.append([entry(2)])
     log.close()
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1, 2]
     log.close()
 
 
 def test_torn_write_is_truncated_and_never_reappears(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1)])
     log.append([entry(2), entry(3), entry(4)])
     log.close()
@@ -92,20 +92,20 @@ def test_torn_write_is_truncated_and_never_reappears(tmp_path: Path) -> None:
     data = path.read_bytes()
     second = data.index(wal.MARKER, data.index(wal.MARKER, data.index(wal.MARKER) + 4) + 4)
     path.write_bytes(data[:second] + b"\xff" + data[second + 1 :])
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1]
     assert log.recovered.cut_bytes > 0
     # The same length as the truncated records, so that stale records would be aligned after it.
     log.append([entry(2)])
     log.close()
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1, 2]
     assert log.recovered.cut_bytes == 0
     log.close()
 
 
 def test_corruption_in_the_middle_is_rejected_with_path_and_offset(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     for index in range(1, 5):
         log.append([entry(index)])
     log.close()
@@ -114,15 +114,15 @@ def test_corruption_in_the_middle_is_rejected_with_path_and_offset(tmp_path: Pat
     data[wal.SEGMENT_HEADER_BYTES + wal.RECORD_HEADER_BYTES + 1] ^= 1
     path.write_bytes(data)
     with pytest.raises(CorruptLog) as caught:
-        Segments(tmp_path)
+        SegmentedLog(tmp_path)
     assert str(path) in str(caught.value)
     assert caught.value.offset == wal.SEGMENT_HEADER_BYTES
     with pytest.raises(CorruptLog):
-        Segments(tmp_path)  # the failed open has released the lock
+        SegmentedLog(tmp_path)  # the failed open has released the lock
 
 
 def test_missing_segment_is_rejected(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     for index in range(1, 31):
         log.append([entry(index, size=80_000)])
     log.close()
@@ -130,31 +130,31 @@ def test_missing_segment_is_rejected(tmp_path: Path) -> None:
     assert len(paths) >= 3
     paths[1].unlink()
     with pytest.raises(CorruptLog, match="follows segment"):
-        Segments(tmp_path)
+        SegmentedLog(tmp_path)
 
 
 def test_partially_created_segment_is_ignored(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1)])
     log.close()
     (tmp_path / "wal-00000002.new").write_bytes(b"half")
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert recovered_indexes(log) == [1]
     log.close()
 
 
 def test_two_processes_never_share_a_log(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     with pytest.raises(StorageFailed, match="another process"):
-        Segments(tmp_path)
+        SegmentedLog(tmp_path)
     log.close()
-    Segments(tmp_path).close()
+    SegmentedLog(tmp_path).close()
 
 
 def test_uncreatable_directory_is_a_one_line_error(tmp_path: Path) -> None:
     (tmp_path / "file").write_text("")
     with pytest.raises(StorageFailed, match="file"):
-        Segments(tmp_path / "file" / "n1")
+        SegmentedLog(tmp_path / "file" / "n1")
 
 
 WRITER = """
@@ -196,7 +196,7 @@ def test_sigkill_loses_no_durable_write(tmp_path: Path) -> None:
         whole = len(rest) // 8 * 8
         if whole:
             promised = int.from_bytes(rest[whole - 8 : whole], "big")
-        log = Segments(tmp_path)
+        log = SegmentedLog(tmp_path)
         indexes = recovered_indexes(log)
         log.close()
         assert indexes == list(range(1, len(indexes) + 1))
@@ -212,13 +212,13 @@ def taken(index: int, keep_from: int, *, installed: bool = False, term: int | No
     return Persist(1_000 + index, None, None, index + 1, (), snapshot, installed, keep_from)
 
 
-def reopened(log: Segments, directory: Path) -> Segments:
+def reopened(log: SegmentedLog, directory: Path) -> SegmentedLog:
     log.close()
-    return Segments(directory)
+    return SegmentedLog(directory)
 
 
 def test_snapshot_and_following_log_are_recovered_together(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), entry(2), taken(2, keep_from=2), entry(3)])
     log = reopened(log, tmp_path)
     assert log.recovered.snapshot == taken(2, 2).snapshot
@@ -227,7 +227,7 @@ def test_snapshot_and_following_log_are_recovered_together(tmp_path: Path) -> No
 
 
 def test_segments_covered_by_a_snapshot_are_removed(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     for index in range(1, 200):
         log.append([entry(index, size=40_000)])
     before = sorted(path.name for path in tmp_path.glob("wal-*"))
@@ -252,7 +252,7 @@ def test_segments_covered_by_a_snapshot_are_removed(tmp_path: Path) -> None:
 
 
 def test_installed_snapshot_replaces_the_log(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), entry(2)])
     log.append([taken(50, keep_from=51, installed=True), entry(51)])
     log = reopened(log, tmp_path)
@@ -262,7 +262,7 @@ def test_installed_snapshot_replaces_the_log(tmp_path: Path) -> None:
 
 def test_unrecorded_snapshot_discards_a_log_that_ends_before_it(tmp_path: Path) -> None:
     """The process died after writing the snapshot file but before recording it in the log."""
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), entry(2)])
     log.close()
     alone = taken(50, 51).snapshot
@@ -270,7 +270,7 @@ def test_unrecorded_snapshot_discards_a_log_that_ends_before_it(tmp_path: Path) 
     descriptor = os.open(tmp_path, os.O_RDONLY)
     snapshot_files.save(tmp_path, descriptor, alone)
     os.close(descriptor)
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert (log.recovered.base, log.recovered.entries) == ((50, 50), [])
     log.append([entry(51)])
     log = reopened(log, tmp_path)
@@ -279,7 +279,7 @@ def test_unrecorded_snapshot_discards_a_log_that_ends_before_it(tmp_path: Path) 
 
 
 def test_unfinished_snapshot_file_is_ignored(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), taken(1, keep_from=1)])
     (tmp_path / "snap-0000000000000009.new").write_bytes(b"half")
     log = reopened(log, tmp_path)
@@ -290,7 +290,7 @@ def test_unfinished_snapshot_file_is_ignored(tmp_path: Path) -> None:
 
 
 def test_snapshot_corrupted_at_any_byte_is_rejected(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     log.append([entry(1), taken(1, keep_from=1)])
     log.close()
     (path,) = tmp_path.glob("snap-*")
@@ -300,15 +300,15 @@ def test_snapshot_corrupted_at_any_byte_is_rejected(tmp_path: Path) -> None:
         if whole[10:16] != path.read_bytes()[10:16]:
             continue  # the header's padding is ignored
         with pytest.raises((CorruptLog, NewerFormat)):  # a corrupted version looks like a future one
-            Segments(tmp_path)
+            SegmentedLog(tmp_path)
     for length in range(len(whole)):
         path.write_bytes(whole[:length])
         with pytest.raises(CorruptLog):
-            Segments(tmp_path)
+            SegmentedLog(tmp_path)
 
 
 def test_log_without_its_snapshot_is_rejected(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     for index in range(1, 60):
         log.append([entry(index, size=40_000)])
     log.append([taken(59, keep_from=60)])
@@ -316,11 +316,11 @@ def test_log_without_its_snapshot_is_rejected(tmp_path: Path) -> None:
     (path,) = tmp_path.glob("snap-*")
     path.unlink()
     with pytest.raises(CorruptLog, match="no snapshot covers"):
-        Segments(tmp_path)
+        SegmentedLog(tmp_path)
 
 
 def test_snapshot_is_not_written_on_the_event_loop(tmp_path: Path) -> None:
-    log = Segments(tmp_path)
+    log = SegmentedLog(tmp_path)
     assert log.fits([entry(1)])
     assert not log.fits([entry(1), taken(1, keep_from=1)])
     log.close()

@@ -15,7 +15,7 @@ from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
 from cluster.core.types import MS, SECOND
 from cluster.node import storage as storage_module
-from cluster.node.segments import Segments
+from cluster.node.segments import SegmentedLog
 from cluster.node.storage import Storage
 
 
@@ -24,7 +24,7 @@ class Disk:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.segments = Segments(directory)
+        self.segments = SegmentedLog(directory)
         self.closed = False
         self.durable: list[int] = []
         self.complaints: list[str] = []
@@ -56,7 +56,7 @@ class Disk:
 
     def recover(self) -> int:
         """Return the number of entries that a restart would recover."""
-        log = Segments(self.directory)
+        log = SegmentedLog(self.directory)
         log.close()
         return len(log.recovered.entries)
 
@@ -87,7 +87,7 @@ async def test_writes_complete_in_order_and_are_durable(disk: Disk) -> None:
 
 
 async def test_fast_disk_is_written_on_the_event_loop(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(storage_module, "QUICK_US", 60 * SECOND)
+    monkeypatch.setattr(storage_module, "SLOW_WRITE_US", 60 * SECOND)
     disk.write(1, 2, 3)
     assert disk.at_once
     assert disk.durable == [3]
@@ -96,7 +96,7 @@ async def test_fast_disk_is_written_on_the_event_loop(disk: Disk, monkeypatch: p
 
 
 async def test_thread_takes_over_after_a_slow_write(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(storage_module, "QUICK_US", -1)
+    monkeypatch.setattr(storage_module, "SLOW_WRITE_US", -1)
     disk.write(1)
     assert disk.at_once
     disk.write(2)
@@ -105,7 +105,7 @@ async def test_thread_takes_over_after_a_slow_write(disk: Disk, monkeypatch: pyt
 
 
 async def test_new_segment_is_created_by_the_thread(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(storage_module, "QUICK_US", 60 * SECOND)
+    monkeypatch.setattr(storage_module, "SLOW_WRITE_US", 60 * SECOND)
     big = Entry(1, 1, bytes(200_000))
     for token in (1, 2):
         disk.storage.submit(Persist(token, None, None, token, (big,)), true_us())
@@ -203,7 +203,7 @@ async def test_io_error_is_fatal(disk: Disk) -> None:
 
 
 async def test_write_queue_is_bounded(disk: Disk, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(storage_module, "WAITING_MAX", 3)
+    monkeypatch.setattr(storage_module, "PENDING_WRITES_MAX", 3)
     disk.storage.set_fault("hang", 0)
     disk.write(1, 2, 3)
     assert disk.failures == []

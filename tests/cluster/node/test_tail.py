@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.node.tail import BLOCK, Tail
+from cluster.node.tail import BLOCK, SegmentTail
 
 HEAD = b"head of a segment"
 SIZE = 40 * BLOCK
@@ -25,7 +25,7 @@ def path(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.Mon
 
 @pytest.mark.parametrize("length", [1, 511, BLOCK - len(HEAD), BLOCK - len(HEAD) + 1, BLOCK, 3 * BLOCK + 7, 20 * BLOCK])
 def test_appends_are_contiguous_and_followed_by_zeros(path: Path, length: int) -> None:
-    tail = Tail(path, 1, SIZE, len(HEAD))
+    tail = SegmentTail(path, 1, SIZE, len(HEAD))
     wanted = HEAD
     for number in range(3):
         data = bytes([65 + number]) * (length if number != 1 else 10)
@@ -40,7 +40,7 @@ def test_appends_are_contiguous_and_followed_by_zeros(path: Path, length: int) -
 def test_reopened_tail_continues_at_the_previous_end(path: Path) -> None:
     wanted = HEAD
     for number in range(5):
-        tail = Tail(path, 1, SIZE, len(wanted))
+        tail = SegmentTail(path, 1, SIZE, len(wanted))
         data = bytes([65 + number]) * (BLOCK // 2 + number)
         tail.append(data)
         tail.close()
@@ -49,23 +49,23 @@ def test_reopened_tail_continues_at_the_previous_end(path: Path) -> None:
 
 
 def test_last_byte_can_be_written(path: Path) -> None:
-    tail = Tail(path, 1, SIZE, len(HEAD))
+    tail = SegmentTail(path, 1, SIZE, len(HEAD))
     tail.append(b"x" * (SIZE - len(HEAD)))
     tail.close()
     assert path.read_bytes() == HEAD + b"x" * (SIZE - len(HEAD))
-    Tail(path, 1, SIZE, SIZE).close()
+    SegmentTail(path, 1, SIZE, SIZE).close()
 
 
 def test_unaligned_segment_uses_the_page_cache(path: Path) -> None:
     path.write_bytes(HEAD + bytes(100))
-    tail = Tail(path, 1, len(HEAD) + 100, len(HEAD))
+    tail = SegmentTail(path, 1, len(HEAD) + 100, len(HEAD))
     tail.append(b"odd")
     tail.close()
     assert path.read_bytes() == HEAD + b"odd" + bytes(97)
 
 
 def test_full_device_raises_an_error(path: Path) -> None:
-    tail = Tail(path, 1, SIZE, len(HEAD))
+    tail = SegmentTail(path, 1, SIZE, len(HEAD))
     full = os.open("/dev/full", os.O_WRONLY)
     os.dup2(full, tail.fd)
     os.close(full)
@@ -94,11 +94,11 @@ def test_other_io_errors_are_raised(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert (len(os.listdir("/proc/self/fd")) if open_before else 0) == open_before
 
 
-def _opened_when_direct_writes_fail(folder: Path, monkeypatch: pytest.MonkeyPatch, number: int) -> Tail:
+def _opened_when_direct_writes_fail(folder: Path, monkeypatch: pytest.MonkeyPatch, number: int) -> SegmentTail:
     def refuse(*_: object) -> int:
         raise OSError(number, os.strerror(number))
 
     path = folder / "segment"
     path.write_bytes(HEAD + bytes(SIZE - len(HEAD)))
     monkeypatch.setattr(os, "pwritev", refuse)
-    return Tail(path, 1, SIZE, len(HEAD))
+    return SegmentTail(path, 1, SIZE, len(HEAD))

@@ -12,14 +12,14 @@ import pytest
 
 from cluster.core.effects import FromGossip, FromPeer
 from cluster.core.gossip.messages import Digest, Syn
-from cluster.core.raft.messages import Append, Entry, TimeoutNow
+from cluster.core.raft.messages import AppendEntries, Entry, TimeoutNow
 from cluster.core.types import DATAGRAM_BYTES_MAX, FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net import wire
 from cluster.node import lane, listener
 from cluster.node.client_port import ClientPort
-from cluster.node.complaints import Complaints
-from cluster.node.failures import PortTaken
+from cluster.node.complaints import WarningLog
+from cluster.node.failures import PortUnavailable
 from cluster.node.fault_shim import FaultShim
 from cluster.node.inbox import Inbox
 from cluster.node.listener import Identity
@@ -37,7 +37,7 @@ class Port:
         self.news = asyncio.Event()
         self.inbox = Inbox(self.news.set)
         self.heard: list[object] = []
-        self.complaints = Complaints(self._write_line, lambda: 0)
+        self.complaints = WarningLog(self._write_line, lambda: 0)
         self.shim = FaultShim(node, random.Random(1))
         self.transport = Transport(
             Identity(node, epoch, members, secret),
@@ -90,7 +90,7 @@ class Ports:
 
     async def stop(self, port: Port) -> None:
         self.open.remove(port)
-        port.transport.hang_up()
+        port.transport.stop_dialing()
         port.transport.close()
         for _ in range(4):  # also for those that were only just accepted
             await asyncio.sleep(0)
@@ -167,7 +167,7 @@ async def test_messages_of_a_step_are_sent_together_in_order(ports: Ports) -> No
 async def test_largest_append_is_delivered(ports: Ports) -> None:
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
-    message = Append(1, 0, 0, (Entry(1, 1, bytes(FRAME_BYTES_MAX - 64)),), 0, 1)
+    message = AppendEntries(1, 0, 0, (Entry(1, 1, bytes(FRAME_BYTES_MAX - 64)),), 0, 1)
     one.transport.send_peer("n2", message, 0)
     one.transport.flush()
     await two.hears(FromPeer("n1", message))
@@ -235,12 +235,12 @@ async def test_stalled_peer_costs_bounded_memory(ports: Ports, monkeypatch: pyte
     await one.linked("n2")
     await two.until(lambda: "n1" in two.transport._sessions)
     two.transport._sessions["n1"].transport.pause_reading()
-    message = Append(1, 0, 0, (Entry(1, 1, bytes(100_000)),), 0, 1)
+    message = AppendEntries(1, 0, 0, (Entry(1, 1, bytes(100_000)),), 0, 1)
     for _ in range(400):  # forty megabytes: more than any kernel's buffers
         one.transport.send_peer("n2", message, 0)
         one.transport.flush()
         await asyncio.sleep(0)
-    way = one.transport._dialers["n2"].lane
+    way = one.transport._dialers["n2"].send_queue
     assert way.overflowed > 0
     assert way._queued_bytes <= 200_000
     two.transport._sessions["n1"].transport.resume_reading()
@@ -337,18 +337,18 @@ async def test_unauthenticated_connection_times_out(ports: Ports, monkeypatch: p
 
 
 async def test_unauthenticated_connections_are_bounded(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(listener, "UNPROVEN_MAX", 3)
+    monkeypatch.setattr(listener, "UNAUTHENTICATED_MAX", 3)
     one = await ports.start("n1")
     crowd = [await asyncio.open_connection("127.0.0.1", one.port) for _ in range(5)]
     await one.counts("crowded", 2)
-    assert one.transport._registry.unproven == 3
+    assert one.transport._registry.unauthenticated_count == 3
     for reader, _ in crowd[:2]:  # the oldest are closed
         assert await until_hung_up(reader)
     two = await ports.start("n2")
     await two.linked("n1")  # a peer that authenticates still gets through
     for _, writer in crowd:
         writer.close()
-    await one.until(lambda: one.transport._registry.unproven == 0)
+    await one.until(lambda: one.transport._registry.unauthenticated_count == 0)
 
 
 async def test_peer_of_another_run_is_rejected(ports: Ports) -> None:
@@ -370,7 +370,7 @@ async def test_bad_datagrams_are_counted(ports: Ports, datagram: bytes) -> None:
 @pytest.mark.parametrize(("sender", "target"), [("n1", "n3"), ("n9", "n1")])
 async def test_misaddressed_or_foreign_datagram_is_counted_as_stray(ports: Ports, sender: str, target: str) -> None:
     one = await ports.start("n1")
-    sealed = wire.seal(SECRET, wire.GossipDatagram(sender, target, 1, Syn(())))
+    sealed = wire.encode_datagram(SECRET, wire.GossipDatagram(sender, target, 1, Syn(())))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as stranger:
         stranger.sendto(sealed, ("127.0.0.1", one.port))
         await one.counts("stray")
@@ -381,7 +381,7 @@ async def test_gossip_near_the_datagram_limit_arrives(ports: Ports) -> None:
     message = Syn(tuple(Digest(f"n{number}", 1, 1, 1) for number in range(1_500)))
     assert (
         0.9 * DATAGRAM_BYTES_MAX
-        < len(wire.seal(SECRET, wire.GossipDatagram("n1", "n2", 1, message)))
+        < len(wire.encode_datagram(SECRET, wire.GossipDatagram("n1", "n2", 1, message)))
         <= DATAGRAM_BYTES_MAX
     )
     one.transport.send_gossip("n2", message, 0)
@@ -390,7 +390,7 @@ async def test_gossip_near_the_datagram_limit_arrives(ports: Ports) -> None:
 
 def test_connection_reset_before_setup_is_not_an_error() -> None:
     with reset_connection() as connection:
-        listener.send_at_once(asyncio.Transport({"socket": connection}))
+        listener.set_nodelay(asyncio.Transport({"socket": connection}))
         with pytest.raises(ConnectionResetError):
             connection.recv(1)
 
@@ -408,5 +408,5 @@ async def test_port_in_use_is_a_one_line_error(ports: Ports, kind: int) -> None:
         squatter.bind(("127.0.0.1", ports.members["n1"]))
         if kind == socket.SOCK_STREAM:
             squatter.listen()
-        with pytest.raises(PortTaken, match=rf"n1: port 127.0.0.1:{ports.members['n1']} is in use"):
+        with pytest.raises(PortUnavailable, match=rf"n1: port 127.0.0.1:{ports.members['n1']} is in use"):
             await ports.start("n1")

@@ -7,15 +7,15 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.causes.traps import traps
+from cluster.causes.traps import parse_breakpoints
 from cluster.core.effects import FromPeer, Order
-from cluster.core.raft.messages import Append, RequestVote
+from cluster.core.raft.messages import AppendEntries, RequestVote
 from cluster.core.raft.ready import Persisted
 from cluster.node.inbox import Inbox
-from cluster.node.recorder import Recorder
-from cluster.node.traps import Stands, Traps
+from cluster.node.recorder import StepRecorder
+from cluster.node.traps import BreakpointHit, BreakpointInbox
 
-BEAT, ASKS = Append(1, 0, 0, (), 0, 1), RequestVote(2, 0, 0)
+BEAT, ASKS = AppendEntries(1, 0, 0, (), 0, 1), RequestVote(2, 0, 0)
 
 
 class Bench:
@@ -26,8 +26,8 @@ class Bench:
         replica = SimpleNamespace(node="n1", leader_hint="n2")
         recorder = SimpleNamespace(replica=replica, last=[], lost=lambda *told: self.lost.append(told))
         self.inbox = Inbox(lambda: None)
-        self.traps = Traps(self.inbox, cast(Recorder, recorder))
-        self.traps.patterns, self.traps.version = traps(texts), 3
+        self.traps = BreakpointInbox(self.inbox, cast(StepRecorder, recorder))
+        self.traps.patterns, self.traps.version = parse_breakpoints(texts), 3
 
     def taken(self) -> list[Any]:
         """Take inputs until a breakpoint is hit or the inbox is empty."""
@@ -35,7 +35,7 @@ class Bench:
         try:
             for input in self.traps.take():
                 taken += [input.message if isinstance(input, FromPeer) else input]
-        except Stands as stands:
+        except BreakpointHit as stands:
             taken.append(stands.caught)
         return taken
 
@@ -44,8 +44,8 @@ def _filled(*texts: str) -> Bench:
     bench = Bench(*texts)
     bench.inbox.peer("n2", [BEAT])
     bench.inbox.peer("n3", [ASKS, BEAT])
-    bench.inbox.durable(7)
-    bench.inbox.order("rumour", "hello")
+    bench.inbox.mark_durable(7)
+    bench.inbox.add_command("rumour", "hello")
     return bench
 
 
@@ -54,8 +54,8 @@ def test_earlier_messages_are_delivered_and_later_ones_wait_in_order() -> None:
     *before, caught = bench.taken()
     assert before == [Persisted(7), Order("rumour", "hello"), BEAT]
     assert (caught.node, caught.version, caught.sender, caught.message) == ("n1", 3, "n3", ASKS)
-    assert bench.traps.stands
-    bench.traps.go_on(lose=False)
+    assert bench.traps.is_stopped
+    bench.traps.resume(lose=False)
     bench.inbox.peer("n2", [BEAT])
     assert bench.taken() == [ASKS, BEAT, BEAT], "it is not caught by the same message again"
 
@@ -63,7 +63,7 @@ def test_earlier_messages_are_delivered_and_later_ones_wait_in_order() -> None:
 def test_only_the_message_at_the_breakpoint_can_be_dropped() -> None:
     bench = _filled("RequestVote")
     bench.taken()
-    bench.traps.go_on(lose=True)
+    bench.traps.resume(lose=True)
     assert bench.taken() == [BEAT]
     assert bench.lost == [("n3", "n1", ASKS, "dropped", 0)]
 

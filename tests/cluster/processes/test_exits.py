@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.processes.exits import LINE_CHARS_MAX, LINES_MAX, OutOfMemoryKills, exit_of, last_words, size_of
-from tests.cluster.supervisor.pretend import pretended
+from cluster.processes.exits import LINE_CHARS_MAX, LINES_MAX, OutOfMemoryKills, describe_exit, log_size, read_log_tail
+from tests.cluster.supervisor.pretend import fake_lab
 
 GROUP = """\
   + Exception Group Traceback (most recent call last):
@@ -36,42 +36,43 @@ GROUP = """\
     ],
 )
 def test_exit_description_names_the_cause(status: int, words: tuple[str, ...], how: str, by_itself: bool) -> None:
-    told = exit_of(status, words)
+    told = describe_exit(status, words)
     assert (told.how, told.by_itself, told.last_words) == (how, by_itself, words)
     assert (told.code is None) == bool(told.signal) == (status < 0)
 
 
 def test_last_log_lines_are_from_this_process_and_bounded(tmp_path: Path) -> None:
     log = tmp_path / "n1.log"
-    assert (size_of(log), last_words(log)) == (0, ())
+    assert (log_size(log), read_log_tail(log)) == (0, ())
     log.write_text("of the last life\n")
-    began = size_of(log)
-    assert last_words(log, began) == ()
+    began = log_size(log)
+    assert read_log_tail(log, began) == ()
     with log.open("a") as file:
         file.write("\n".join(f"line {number}" for number in range(5_000)) + "\n\n" + "x" * 1_000 + "\n")
-    words = last_words(log, began)
+    words = read_log_tail(log, began)
     assert len(words) == LINES_MAX
     assert words[-2:] == ("line 4999", "x" * LINE_CHARS_MAX)
     log.write_text("new log\n")  # the log was rotated
-    assert last_words(log, 10_000) == ("new log",)
+    assert read_log_tail(log, 10_000) == ("new log",)
 
 
 def test_oom_kill_is_distinguished_from_other_kills(tmp_path: Path) -> None:
     counters = tmp_path / "vmstat"
-    assert not OutOfMemoryKills(counters).ran_out()  # a system without the counters
+    assert not OutOfMemoryKills(counters).has_new_kills()  # a system without the counters
     counters.write_text("oom_kill 3\noom_kill_other 9\n")
     memory = OutOfMemoryKills(counters)
-    assert not memory.ran_out()
+    assert not memory.has_new_kills()
     counters.write_text("oom_kill 4\noom_kill_other 9\n")
-    assert [memory.ran_out(), memory.ran_out()] == [True, False]
+    assert [memory.has_new_kills(), memory.has_new_kills()] == [True, False]
     assert (
-        exit_of(-signal.SIGKILL, out_of_memory=True).how == "SIGKILL from outside (killed by the kernel: out of memory)"
+        describe_exit(-signal.SIGKILL, out_of_memory=True).how
+        == "SIGKILL from outside (killed by the kernel: out of memory)"
     )
-    assert exit_of(-signal.SIGTERM, out_of_memory=True).how == "SIGTERM from outside"
+    assert describe_exit(-signal.SIGTERM, out_of_memory=True).how == "SIGTERM from outside"
 
 
 async def test_only_unexpected_exits_are_reported(tmp_path: Path) -> None:
-    async with pretended(tmp_path) as lab:
+    async with fake_lab(tmp_path) as lab:
         lab.lab.members.start_clients("started")
         lab.order("crash n1,n2")
         lab.order("restart n1")

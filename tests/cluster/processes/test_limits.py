@@ -10,7 +10,7 @@ from collections.abc import Callable
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from cluster.processes.limits import check_limits, refusal
+from cluster.processes.limits import check_limits, describe_limit_error
 
 FILES, PROCESSES = resource.RLIMIT_NOFILE, resource.RLIMIT_NPROC
 Limits = dict[int, tuple[int, int]]  # (soft, hard)
@@ -74,6 +74,6 @@ def system(number: int) -> Callable[[], BaseException]:
     ],
 )
 def test_os_error_is_reported_with_its_limit(error: Callable[[], BaseException], cure: str) -> None:
-    told = refusal(error())
+    told = describe_limit_error(error())
     assert bool(told) == bool(cure)
     assert cure in told

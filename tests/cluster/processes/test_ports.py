@@ -50,8 +50,8 @@ def test_port_is_free_only_if_free_for_tcp_and_udp(kind: int) -> None:
             held.bind(("127.0.0.1", port))
             if kind == socket.SOCK_STREAM:
                 held.listen()
-            assert not ports.free(port)
-        assert ports.free(port)
+            assert not ports.is_free(port)
+        assert ports.is_free(port)
     finally:
         allocated.close()
 
@@ -60,20 +60,20 @@ def test_busy_port_is_skipped(monkeypatch: pytest.MonkeyPatch) -> None:
     empty = ports.allocate(3)
     first = empty.ports[0]
     empty.close()
-    monkeypatch.setattr(ports, "free", lambda port: port >= first and port not in (first, first + 2))
+    monkeypatch.setattr(ports, "is_free", lambda port: port >= first and port not in (first, first + 2))
     allocated = ports.allocate(3)
     assert allocated.ports == (first + 1, first + 3, first + 4)
     allocated.close()
 
 
 def test_no_free_ports_is_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ports, "free", lambda port: False)
+    monkeypatch.setattr(ports, "is_free", lambda port: False)
     with pytest.raises(EnvironmentFailed, match="3 free ports between 15000 and"):
         ports.allocate(3)
 
 
 def test_requested_ports_are_used_or_the_busy_one_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ports, "free", lambda port: port != 20_002)
+    monkeypatch.setattr(ports, "is_free", lambda port: port != 20_002)
     assert ports.allocate(2, 20_000).ports == (20_000, 20_001)
     with pytest.raises(FaultlineError, match="port 20002 is in use"):
         ports.allocate(3, 20_000)
@@ -128,6 +128,6 @@ def test_ports_are_reserved_when_all_are_ephemeral(ephemeral: Path) -> None:
         stranger.bind(("127.0.0.1", port))
     with socket.create_server(("127.0.0.1", port)) as server, socket.create_connection(server.getsockname()) as client:
         assert client.getpeername()[1] == port
-    assert ports.free(ports.another(several[0].ports))
+    assert ports.is_free(ports.allocate_next(several[0].ports))
     for allocated in several:
         allocated.close()

@@ -35,10 +35,10 @@ def test_run_directory_is_private_and_locked_while_in_use(base: Path) -> None:
     assert {path.name for path in run.path.iterdir()} == {"nodes", "log", "pid"}
     assert (run.path / "pid").read_text() == f"{os.getpid()}\n"
     assert run.socket_path == str(run.path / "control.sock")
-    assert rundir.alive(run.path)
+    assert rundir.is_alive(run.path)
     run.close()
     assert not run.path.exists()
-    assert not rundir.alive(run.path)
+    assert not rundir.is_alive(run.path)
 
 
 def test_name_collision_picks_another_name(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +47,7 @@ def test_name_collision_picks_another_name(base: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr("cluster.processes.rundir.time.strftime", lambda _: "120000")
     first, second = rundir.make(base), rundir.make(base)
     assert (first.name, second.name) == ("120000-aaaa", "120000-bbbb")
-    assert rundir.alive(first.path)
+    assert rundir.is_alive(first.path)
     for run in (first, second):
         run.close()
 
@@ -58,25 +58,25 @@ def test_sweep_removes_only_stale_directories(base: Path) -> None:
     dead.mkdir()
     (dead / "pid").write_text("1\n")
     (base / "ports").mkdir()
-    assert rundir.sweep(base) == [dead]
+    assert rundir.remove_stale(base) == [dead]
     assert {path.name for path in base.iterdir()} == {living.name, "ports"}
-    assert rundir.sweep(base) == []
+    assert rundir.remove_stale(base) == []
     living.close()
 
 
 def test_sweep_keeps_an_incomplete_directory_until_it_is_old(base: Path) -> None:
     half = base / "101010-half"
     half.mkdir()
-    assert rundir.sweep(base) == []
+    assert rundir.remove_stale(base) == []
     _age(half, 11)
-    assert rundir.sweep(base) == [half]
+    assert rundir.remove_stale(base) == [half]
 
 
 def test_sweep_does_not_follow_symlinks(base: Path, tmp_path: Path) -> None:
     (tmp_path / "precious").mkdir()
     (tmp_path / "precious" / "pid").write_text("1\n")
     (base / "101010-link").symlink_to(tmp_path / "precious")
-    assert rundir.sweep(base) == []
+    assert rundir.remove_stale(base) == []
     assert (tmp_path / "precious" / "pid").exists()
 
 
@@ -92,7 +92,7 @@ def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
     _age(one.path, 60)
     with pytest.raises(UsageError, match=f"several labs are running; choose one: {one.name}, {other.name}"):
         rundir.find(base)
-    assert rundir.living(base) == [one.path, other.path]
+    assert rundir.running_in(base) == [one.path, other.path]
     assert [rundir.find(base, number, numbered=True) for number in "12"] == [one.path, other.path]
     for number, numbered in (("3", True), ("0", True), ("1", False)):
         with pytest.raises(UsageError, match="no lab"):
@@ -104,13 +104,13 @@ def test_only_running_lab_is_found_without_a_name(base: Path) -> None:
 
 def test_lab_stopping_during_listing_is_not_an_error(base: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     run = rundir.make(base)
-    monkeypatch.setattr(rundir, "alive", lambda path: shutil.rmtree(path) or True)
-    assert rundir.living(base) == [run.path]
+    monkeypatch.setattr(rundir, "is_alive", lambda path: shutil.rmtree(path) or True)
+    assert rundir.running_in(base) == [run.path]
     run.close()
 
 
 def test_missing_base_directory_has_no_labs(base: Path) -> None:
-    assert rundir.living(base / "nothing") == rundir.sweep(base / "nothing") == []
+    assert rundir.running_in(base / "nothing") == rundir.remove_stale(base / "nothing") == []
 
 
 @pytest.fixture

@@ -21,41 +21,41 @@ def made(tmp_path: Path) -> tuple[Path, Path]:
     root, folder = tmp_path / "root", tmp_path / "made"
     folder.mkdir()
     for module in native.MODULES:
-        copy = root / native.source_of(module)
+        copy = root / native.source_path(module)
         copy.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(native.ROOT / native.source_of(module), copy)
+        shutil.copyfile(native.ROOT / native.source_path(module), copy)
     files = {module: f"{module}.so" for module in (*native.MODULES, "group__mypyc")}
     for name in files.values():
         (folder / name).touch()
-    (folder / native.MANIFEST).write_text(native.manifest_of(files, root))
+    (folder / native.MANIFEST).write_text(native.build_manifest(files, root))
     return folder, root
 
 
 def test_up_to_date_build_is_used(made: tuple[Path, Path]) -> None:
     folder, root = made
-    state, files = native.look(folder, root)
+    state, files = native.inspect_build(folder, root)
     assert state == native.USED
     assert set(files) == {*native.MODULES, "group__mypyc"}
-    assert native.look(folder, native.ROOT) == (state, files)  # the location of the sources does not matter
+    assert native.inspect_build(folder, native.ROOT) == (state, files)  # the location of the sources does not matter
 
 
 def test_missing_build_is_not_an_error(tmp_path: Path) -> None:
-    assert native.look(tmp_path, native.ROOT) == (native.NONE, {})
+    assert native.inspect_build(tmp_path, native.ROOT) == (native.NONE, {})
 
 
 def test_one_changed_source_disables_the_build(made: tuple[Path, Path]) -> None:
     folder, root = made
-    source = root / native.source_of("cluster.core.raft.log")
+    source = root / native.source_path("cluster.core.raft.log")
     source.write_bytes(source.read_bytes() + b"\n")
-    assert native.look(folder, root) == (native.STALE, {})
+    assert native.inspect_build(folder, root) == (native.STALE, {})
 
 
 def test_one_missing_source_or_module_disables_the_build(made: tuple[Path, Path]) -> None:
     folder, root = made
-    (root / native.source_of("cluster.sim.world")).unlink()
-    assert native.look(folder, root) == (native.STALE, {})
+    (root / native.source_path("cluster.sim.world")).unlink()
+    assert native.inspect_build(folder, root) == (native.STALE, {})
     (folder / "group__mypyc.so").unlink()
-    assert native.look(folder, native.ROOT) == (native.STALE, {})
+    assert native.inspect_build(folder, native.ROOT) == (native.STALE, {})
 
 
 @pytest.mark.parametrize(
@@ -74,13 +74,13 @@ def test_mismatched_or_truncated_manifest_is_stale(made: tuple[Path, Path], spoi
     assert callable(spoil)
     manifest = folder / native.MANIFEST
     manifest.write_text(spoil(manifest.read_text()))
-    assert native.look(folder, root) == (native.STALE, {})
+    assert native.inspect_build(folder, root) == (native.STALE, {})
 
 
 def test_binary_manifest_counts_as_missing(made: tuple[Path, Path]) -> None:
     folder, root = made
     (folder / native.MANIFEST).write_bytes(b"\x80\xff")
-    assert native.look(folder, root) == (native.NONE, {})
+    assert native.inspect_build(folder, root) == (native.NONE, {})
 
 
 def test_environment_variable_disables_or_locates_the_build(made: tuple[Path, Path]) -> None:
@@ -110,12 +110,12 @@ def _bases(found: ast.ClassDef) -> list[str]:
 
 
 def _compiled() -> list[Source]:
-    files = {str(native.source_of(module)) for module in native.MODULES}
+    files = {str(native.source_path(module)) for module in native.MODULES}
     return [source for source in sources("cluster/") if source.path in files]
 
 
 def _interpreted() -> list[Source]:
-    files = {str(native.source_of(module)) for module in native.MODULES}
+    files = {str(native.source_path(module)) for module in native.MODULES}
     return [source for source in sources("cluster/", "tui/", "scenarios/") if source.path not in files]
 
 

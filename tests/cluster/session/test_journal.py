@@ -11,11 +11,11 @@ from cluster.core.errors import FaultlineError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net.framing import FrameSplitter
-from cluster.net.wire import CONTROL, heard_frames
+from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.session.journal import MAGIC, HistoryFile, Journal, check_recording_path
 from cluster.session.playback import Recording
 from cluster.session.recorded import with_checksum
-from cluster.telemetry.control import History, HistoryLine, Turns
+from cluster.telemetry.control import History, HistoryLine, TraceBatch
 from cluster.telemetry.events import Event, Heartbeat, PlanChanged
 from tests.cluster.telemetry.happened import opened
 
@@ -160,7 +160,7 @@ def test_full_disk_stops_the_history_with_a_warning(count: int) -> None:
 
 def test_turn_reports_and_events_are_read_separately(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
-    told = [Turns("n1", bytes([number]) * 40) for number in range(3)]
+    told = [TraceBatch("n1", bytes([number]) * 40) for number in range(3)]
     for event, turns in zip(BEATS, told, strict=False):
         journal.write(event)
         journal.turns(CONTROL.encode(turns))
@@ -175,7 +175,7 @@ def test_turn_reports_and_events_are_read_separately(tmp_path: Path) -> None:
 def test_older_readers_decode_turn_reports_as_empty_histories(tmp_path: Path) -> None:
     """Older readers decode a frame by its tag and ignore unexpected items."""
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
-    journal.turns(CONTROL.encode(Turns("n1", b"body")))
+    journal.turns(CONTROL.encode(TraceBatch("n1", b"body")))
     journal.close()
     (body,) = FrameSplitter().feed((tmp_path / "a.flt").read_bytes().removeprefix(MAGIC))
     assert CONTROL.decode_body(body) == History((), ())
@@ -183,9 +183,9 @@ def test_older_readers_decode_turn_reports_as_empty_histories(tmp_path: Path) ->
 
 def test_turn_reports_in_standalone_frames_are_readable(tmp_path: Path) -> None:
     """Some earlier recordings use this format."""
-    told = Turns("n1", b"body")
+    told = TraceBatch("n1", b"body")
     (tmp_path / "a.flt").write_bytes(
-        MAGIC + b"".join(with_checksum(frame) for frame in (*heard_frames((BEATS[0],)), CONTROL.encode(told)))
+        MAGIC + b"".join(with_checksum(frame) for frame in (*encode_event_frames((BEATS[0],)), CONTROL.encode(told)))
     )
     recording = Recording(str(tmp_path / "a.flt"))
     assert (list(recording.turns()), recording.note) == ([told], "")
@@ -196,7 +196,7 @@ def test_damaged_turn_report_is_skipped(tmp_path: Path) -> None:
     journal = Journal(str(tmp_path / "a.flt"), _nothing)
     journal.write(BEATS[0])
     for number in range(3):
-        journal.turns(CONTROL.encode(Turns("n1", bytes([100 + number]) * 40)))
+        journal.turns(CONTROL.encode(TraceBatch("n1", bytes([100 + number]) * 40)))
     journal.close()
     data = (tmp_path / "a.flt").read_bytes()
     (tmp_path / "b.flt").write_bytes(data.replace(b"e" * 40, b"e" * 39 + b"f"))

@@ -17,7 +17,7 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.session.journal import MAGIC
 from cluster.session.playback import Playback, Recording
-from cluster.telemetry.control import Heard, History, HistoryLine, SetRate
+from cluster.telemetry.control import EventBatch, History, HistoryLine, SetRate
 from cluster.telemetry.events import Event, Heartbeat, NodeEnlisted, PlanChanged
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.group_events import GroupChanged
@@ -39,7 +39,7 @@ FRAMES = [EVENTS[0:2], EVENTS[2:5], EVENTS[5:7], EVENTS[7:9]]
 
 
 def _frames(batches: list[list[Event]] = FRAMES) -> list[bytes]:
-    return [CONTROL.encode(Heard(tuple(batch))) for batch in batches]
+    return [CONTROL.encode(EventBatch(tuple(batch))) for batch in batches]
 
 
 def _file(tmp_path: Path, *parts: bytes) -> str:
@@ -243,7 +243,7 @@ def test_line_step_moves_between_events_with_log_lines(tape: Playback) -> None:
     # The first event is already applied. The three heartbeats have no log line, and the last one ends the recording.
     assert lines == [2, 3, 4, 5, 6, 6]
     back = []
-    while tape.told != "event 1 of 9: lab opened":
+    while tape.current_event_text != "event 1 of 9: lab opened":
         back.append(tape.step_line(-1).log_total)
     assert back == [6, 5, 4, 3, 2, 1]
     assert tape.step_line(-1).log_total == 1
@@ -267,7 +267,7 @@ def _check_line_step_back(folder: Path, place: int) -> None:
     tape = Playback.open(_file(folder, *_frames([events])))
     tape.step(1_002 + place)
     assert tape.step_line(-1).log[-1].node == "n2"
-    assert tape.told == "event 1003 of 1403: process changed, n2"
+    assert tape.current_event_text == "event 1003 of 1403: process changed, n2"
     assert tape.step_line(-1).log[-1].node == "n1"
     tape.recording.close()
 

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.session.reported import run_of
-from cluster.telemetry.control import Turns
+from cluster.session.reported import load_recorded_run
+from cluster.telemetry.control import TraceBatch
 from cluster.telemetry.turns import FIELDS, RECORD
 from tests.cluster.telemetry.happened import opened
 
@@ -23,12 +23,12 @@ def recording(node, term):
         count=1,
         event=lambda _: event,
         events=lambda *_: (),
-        turns=lambda: [Turns(node, body)],
+        turns=lambda: [TraceBatch(node, body)],
     )
 
 
 def test_valid_report_is_accepted():
-    assert [turn.node for turn in run_of(recording("n1", 3)).story.turns] == ["n1"]
+    assert [turn.node for turn in load_recorded_run(recording("n1", 3)).trace.turns] == ["n1"]
 
 
 @pytest.mark.parametrize(
@@ -36,4 +36,4 @@ def test_valid_report_is_accepted():
 )
 def test_invalid_report_is_a_usage_error(node, term, cause):
     with pytest.raises(UsageError, match=rf"run\.flt: .*{cause}"):
-        run_of(recording(node, term))
+        load_recorded_run(recording(node, term))

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback
-from cluster.session.search import PLACES
-from cluster.telemetry.chapters import Hits
+from cluster.session.search import POSITIONS_MAX
+from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.view import LogLine
 from tests.cluster.session.test_playback import _file, _frames
 from tests.cluster.telemetry.happened import opened, process
@@ -25,24 +25,25 @@ def test_search_finds_the_same_lines_as_stepping() -> None:
     while not tape.at_end:
         view = tape.step_line(1, leads)
         if leads(view.log[-1]):
-            stepped.append(view.heard_us - tape.recording.began_us)
+            stepped.append(view.latest_event_us - tape.recording.began_us)
     search = tape.search(leads)
-    hits = search.go_on(60.0)
+    hits = search.advance(60.0)
     tape.recording.close()
     assert len(stepped) >= 2
-    assert hits == Hits(tuple(stepped), len(stepped), whole=True)
+    assert hits == SearchMatches(tuple(stepped), len(stepped), whole=True)
 
 
 def test_search_resumes_and_keeps_a_bounded_number_of_positions(tmp_path: Path) -> None:
     changes = [
-        process("n1", "up" if number % 2 else "paused", SECOND + number * 1_000) for number in range(2 * PLACES + 100)
+        process("n1", "up" if number % 2 else "paused", SECOND + number * 1_000)
+        for number in range(2 * POSITIONS_MAX + 100)
     ]
     tape = Playback.open(_file(tmp_path, *_frames([[opened(SECOND), *changes]])))
     search, slices = tape.search(lambda line: line.node == "n1"), 0
     while not search.hits.whole:
-        search.go_on(0.001)
+        search.advance(0.001)
         slices += 1
     tape.recording.close()
     assert slices > 1
     assert search.hits.lines == len(changes)
-    assert PLACES / 2 < len(search.hits.at_us) <= PLACES + 1
+    assert POSITIONS_MAX / 2 < len(search.hits.at_us) <= POSITIONS_MAX + 1

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.core.detect.phi import patience_us
+from cluster.core.detect.phi import silence_limit_us
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.sim.run import run
-from cluster.sim.setup import Setup, policy_of, surroundings_of
+from cluster.sim.setup import Setup, build_policy, sample_environment
 from cluster.telemetry.events import Verdict
 
 FROM_US: Micros = 3 * SECOND
@@ -36,9 +36,9 @@ def convicted_for_us(setup: Setup) -> dict[tuple[NodeId, NodeId], Micros]:
 )
 def test_clock_step_causes_no_lasting_conviction(fault: str) -> None:
     setup = Setup(seed=4, schedule=(f"at 3 {fault}",), steps=12_000, calm=True, clients=1, think_us=50_000)
-    policy = policy_of(setup, surroundings_of(setup)).detect
+    policy = build_policy(setup, sample_environment(setup)).detect
     estimate_us, spread_us = policy.first_estimate_us, policy.std_floor_us
-    detection_us = patience_us(
+    detection_us = silence_limit_us(
         "akka", policy.threshold, estimate_us, spread_us, policy.acceptable_pause_us, policy.timeout_us
     )
     convictions = convicted_for_us(setup)

@@ -12,14 +12,14 @@ import pytest
 from cluster.causes.claims import InvariantViolated
 from cluster.causes.reader import NotReached
 from cluster.core.errors import UsageError
-from cluster.sim.debugger import FUTURES_MAX, Debugger
-from cluster.sim.repro import read, replay
+from cluster.sim.debugger import BRANCHES_MAX, Debugger
+from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.turns import DISK, REQUEST
-from tests.cluster.causes.runs import CUT, leaders, played
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.marks import exhaustive_except
-from tui.cli.output_files import put_in_place
+from tui.cli.output_files import write_atomically
 
 FAILING = Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
 
@@ -29,7 +29,7 @@ class Files(dict[str, bytes]):
         self[name] = data
 
 
-def debugger_after(setup: Setup = CUT, *lines: str) -> Debugger:
+def debugger_after(setup: Setup = PARTITIONED, *lines: str) -> Debugger:
     debugger = Debugger(setup, Files().write)
     for line in lines:
         debugger.answer(line)
@@ -37,7 +37,7 @@ def debugger_after(setup: Setup = CUT, *lines: str) -> Debugger:
 
 
 def test_state_at_a_step_is_independent_of_the_route() -> None:
-    second = leaders(played(CUT)[0])[1]
+    second = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after()
     there = debugger.answer(f"to role leader of {second.node}")
     assert there.step == second.step
@@ -55,8 +55,8 @@ def test_state_at_a_step_is_independent_of_the_route() -> None:
 
 
 def test_message_can_be_dropped_only_before_delivery() -> None:
-    won = leaders(played(CUT)[0])[1]
-    debugger = debugger_after(CUT, f"to m{won.trigger}")
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
+    debugger = debugger_after(PARTITIONED, f"to m{won.trigger}")
     assert debugger.step == won.step - 1
     debugger.answer("step")
     with pytest.raises(UsageError, match=f"m{won.trigger} was received at step {won.step}: .*'to m{won.trigger}'"):
@@ -64,27 +64,27 @@ def test_message_can_be_dropped_only_before_delivery() -> None:
 
 
 def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
-    won = leaders(played(CUT)[0])[1]
-    debugger = debugger_after(CUT, f"to m{won.trigger}", f"drop m{won.trigger}")
-    story = debugger.run.story
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
+    debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"drop m{won.trigger}")
+    story = debugger.run.trace
     debugger.answer("to role leader")
-    other = leaders(story)[1]
+    other = election_wins(story)[1]
     assert (other.step, other.node) != (won.step, won.node)
     compared = "\n".join(debugger.answer("compare").text)
     assert f"first difference: step {won.step}\n" in compared
     assert re.search(r"\n  b elects its next leader [0-9]+ ms later\n", compared)
     assert f"  b  VoteResponse m{won.trigger} from {won.sender} to {won.node} is lost: dropped by the user" in compared
     assert [turn for turn in story.turns if turn.step < won.step] == [
-        turn for turn in played(CUT)[0].turns if turn.step < won.step
+        turn for turn in traced_run(PARTITIONED)[0].turns if turn.step < won.step
     ]
     debugger.answer("undo")
     assert (debugger.run.name, debugger.step) == ("a", won.step - 1)
-    assert debugger.run.outcome() == run(CUT)
+    assert debugger.run.outcome() == run(PARTITIONED)
 
 
 def test_show_inspects_a_node_without_changing_the_run() -> None:
-    debugger = debugger_after(CUT, "to 1.25s")
-    old, new = (turn.node for turn in leaders(debugger.run.story))
+    debugger = debugger_after(PARTITIONED, "to 1.25s")
+    old, new = (turn.node for turn in election_wins(debugger.run.trace))
     log = debugger.answer(f"show {old} log").text
     assert log[0] == f"{old} log"
     assert re.fullmatch(r" +\d+  term 1  on disk    (put|cas) .+", log[-1])
@@ -93,60 +93,62 @@ def test_show_inspects_a_node_without_changing_the_run() -> None:
     assert progress[0] == f"{new} progress"
     assert len([line for line in progress if line.endswith("no response yet")]) == 2
     assert any(" = " in line for line in debugger.answer(f"show {new} store").text)
-    follower = next(node for node in CUT.members if node not in (old, new))
+    follower = next(node for node in PARTITIONED.members if node not in (old, new))
     assert debugger.answer(f"show {follower} progress").text[1] == f"{follower} is not the leader"
-    assert debugger.run.outcome() == run(CUT)
+    assert debugger.run.outcome() == run(PARTITIONED)
 
 
 def test_drop_defaults_to_the_next_message() -> None:
-    won = leaders(played(CUT)[0])[1]
-    debugger = debugger_after(CUT, f"to m{won.trigger}", "drop")
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
+    debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", "drop")
     assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
-    quiet = next(step for step in range(1, won.step) if not played(CUT)[0].at(step))
+    quiet = next(step for step in range(1, won.step) if not traced_run(PARTITIONED)[0].at(step))
     with pytest.raises(UsageError, match=f"step {quiet} delivers no message"):
-        debugger_after(CUT, f"to {quiet - 1}").answer("drop")
+        debugger_after(PARTITIONED, f"to {quiet - 1}").answer("drop")
 
 
 def test_drop_and_delay_default_to_the_matched_message() -> None:
-    won = leaders(played(CUT)[0])[1]
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
     for way in (f"to role leader of {won.node}", f"to VoteResponse from {won.sender} to {won.node} with term = 2"):
-        debugger = debugger_after(CUT, "to 1s", way, "drop")
+        debugger = debugger_after(PARTITIONED, "to 1s", way, "drop")
         assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
         assert debugger.step == won.step - 1
     assert (
-        debugger_after(CUT, f"to role leader of {won.node}", "late 30ms").run.letter(won.trigger).taken.at_us
+        debugger_after(PARTITIONED, f"to role leader of {won.node}", "late 30ms")
+        .run.find_message(won.trigger)
+        .taken.at_us
         == won.at_us + 30_000
     )
 
 
 def test_matched_message_is_forgotten_after_moving() -> None:
-    story = played(CUT)[0]
-    won = leaders(story)[1]
+    story = traced_run(PARTITIONED)[0]
+    won = election_wins(story)[1]
     assert not any(turn.sender for turn in story.at(won.step + 1))
     for way in (f"to {won.step}", "step"):
         with pytest.raises(UsageError, match=f"step {won.step + 1} delivers no message: .*step {won.step}, use 'back'"):
-            debugger_after(CUT, f"to role leader of {won.node}", "back", way, "drop")
+            debugger_after(PARTITIONED, f"to role leader of {won.node}", "back", way, "drop")
 
 
 def test_lost_message_cannot_be_dropped() -> None:
     with pytest.raises(UsageError, match=r"m\d+ was lost at step \d+: .*'to m\d+'"):
-        debugger_after(CUT, "to Heartbeat lost", "drop")
+        debugger_after(PARTITIONED, "to Heartbeat lost", "drop")
 
 
 def test_why_before_a_delivery_explains_that_message() -> None:
     """The preceding step may deliver another vote, which is not the cause of this one."""
-    won = leaders(played(CUT)[0])[0]
-    answer = debugger_after(CUT, f"to m{won.trigger}").answer("why")
+    won = election_wins(traced_run(PARTITIONED)[0])[0]
+    answer = debugger_after(PARTITIONED, f"to m{won.trigger}").answer("why")
     assert (answer.step, answer.reasons[0].step) == (won.step - 1, won.step)
     assert re.match(
         f"{won.sender} receives RequestVote m\\d+ from {won.node} .* and votes for {won.node}$", answer.reasons[2].text
     )
-    assert "timer" in debugger_after(CUT, "to timer").answer("why").reasons[0].text
+    assert "timer" in debugger_after(PARTITIONED, "to timer").answer("why").reasons[0].text
 
 
 def test_every_step_cited_by_why_can_be_queried() -> None:
-    won = leaders(played(CUT)[0])[1]
-    debugger = debugger_after(CUT, f"to role leader of {won.node}")
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
+    debugger = debugger_after(PARTITIONED, f"to role leader of {won.node}")
     answer = debugger.answer("why")
     assert debugger.answer(f"why {won.step}").reasons == answer.reasons
     request = next(
@@ -161,8 +163,8 @@ def test_every_step_cited_by_why_can_be_queried() -> None:
 
 
 def test_why_commit_defaults_to_the_leader() -> None:
-    debugger = debugger_after(CUT, "to 1.3s")
-    old, new = (turn.node for turn in leaders(debugger.run.story))
+    debugger = debugger_after(PARTITIONED, "to 1.3s")
+    old, new = (turn.node for turn in election_wins(debugger.run.trace))
     assert debugger.answer("why commit 21").reasons == debugger.answer(f"why commit 21 of {new}").reasons
     assert (
         debugger.answer(f"why commit 21 of {old}")
@@ -183,7 +185,7 @@ def test_why_commit_defaults_to_the_leader() -> None:
     ],
 )
 def test_question_about_a_later_event_suggests_its_step(line: str, later: str) -> None:
-    debugger = debugger_after(CUT, "to 823")
+    debugger = debugger_after(PARTITIONED, "to 823")
     with pytest.raises(NotReached, match=f"'{line[4:]}' up to step 823") as early:
         debugger.answer(line)
     there = re.search(later, str(early.value))
@@ -194,9 +196,9 @@ def test_question_about_a_later_event_suggests_its_step(line: str, later: str) -
 
 
 def test_delayed_message_is_received_later() -> None:
-    won = leaders(played(CUT)[0])[1]
-    debugger = debugger_after(CUT, f"to m{won.trigger}", f"late m{won.trigger} 30ms")
-    late = debugger.run.letter(won.trigger)
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
+    debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"late m{won.trigger} 30ms")
+    late = debugger.run.find_message(won.trigger)
     assert late.taken.at_us == won.at_us + 30_000
 
 
@@ -210,22 +212,22 @@ def test_delayed_message_is_received_later() -> None:
 )
 def test_saved_branch_replays_exactly(line: str) -> None:
     files = Files()
-    debugger = Debugger(CUT, files.write)
+    debugger = Debugger(PARTITIONED, files.write)
     for said in ("to 0.8s", line, "save run.json"):
         debugger.answer(said)
-    repro = read(files["run.json"], "run.json")
+    repro = decode_repro(files["run.json"], "run.json")
     assert repro.format == "faultline repro 4"
     assert len(repro.setup.overrides) == 1
     outcome, same = replay(repro)
     assert same
     assert outcome == debugger.run.outcome()
-    assert outcome.trace_hash != run(CUT).trace_hash
+    assert outcome.trace_hash != run(PARTITIONED).trace_hash
 
 
 def test_nested_branch_inherits_only_earlier_overrides() -> None:
-    debugger = debugger_after(CUT, "to 0.8s", "crash n2 for 1s", "to 0.9s", "crash n3 for 1s")
+    debugger = debugger_after(PARTITIONED, "to 0.8s", "crash n2 for 1s", "to 0.9s", "crash n3 for 1s")
     assert [line.split(" ", 2)[2] for line in debugger.run.setup.overrides] == ["crash n2 for 1s", "crash n3 for 1s"]
-    debugger = debugger_after(CUT, "to 0.8s", "crash n2 for 1s", "to 0.7s", "crash n3 for 1s")
+    debugger = debugger_after(PARTITIONED, "to 0.8s", "crash n2 for 1s", "to 0.7s", "crash n3 for 1s")
     assert [line.split(" ", 2)[2] for line in debugger.run.setup.overrides] == ["crash n3 for 1s"]
 
 
@@ -233,17 +235,17 @@ def test_inapplicable_command_creates_no_branch() -> None:
     debugger = debugger_after()
     with pytest.raises(UsageError, match="no leader"):
         debugger.answer("crash leader")
-    assert list(debugger.futures) == ["a"]
+    assert list(debugger.branches) == ["a"]
     assert debugger.run.name == "a"
 
 
 def test_override_after_the_end_or_of_an_unknown_message_is_rejected() -> None:
     with pytest.raises(UsageError, match="at step 3080"):
-        debugger_after(CUT, "to end", "crash n2 for 1s")
+        debugger_after(PARTITIONED, "to end", "crash n2 for 1s")
     with pytest.raises(UsageError, match="before 90000 drop m5: the run ended"):
-        run(msgspec.structs.replace(CUT, overrides=("before 90000 drop m5",)))
+        run(msgspec.structs.replace(PARTITIONED, overrides=("before 90000 drop m5",)))
     with pytest.raises(UsageError, match=r"m99999 .* before step 500"):
-        run(msgspec.structs.replace(CUT, overrides=("before 500 drop m99999",)))
+        run(msgspec.structs.replace(PARTITIONED, overrides=("before 500 drop m99999",)))
 
 
 @pytest.mark.parametrize(
@@ -258,20 +260,22 @@ def test_override_after_the_end_or_of_an_unknown_message_is_rejected() -> None:
 )
 def test_unsupported_command_is_rejected(line: str, why: str) -> None:
     with pytest.raises(UsageError, match=why):
-        debugger_after(CUT, "to 0.8s", line)
+        debugger_after(PARTITIONED, "to 0.8s", line)
 
 
 def test_user_write_reaches_the_store() -> None:
-    debugger = debugger_after(CUT, "to 0.8s", "put colour blue", "to 1.9s")
-    leader = next(node for node in CUT.members if debugger.run.story.value(node, "role", debugger.step) == "leader")
+    debugger = debugger_after(PARTITIONED, "to 0.8s", "put colour blue", "to 1.9s")
+    leader = next(
+        node for node in PARTITIONED.members if debugger.run.trace.value(node, "role", debugger.step) == "leader"
+    )
     assert "colour = blue" in debugger.answer(f"show {leader} store").text
 
 
 def test_branch_count_is_limited() -> None:
-    debugger = debugger_after(msgspec.structs.replace(CUT, steps=200))
-    for _ in range(FUTURES_MAX - 1):
+    debugger = debugger_after(msgspec.structs.replace(PARTITIONED, steps=200))
+    for _ in range(BRANCHES_MAX - 1):
         debugger.answer("crash n2 for 1s")
-    with pytest.raises(UsageError, match=f"limit is {FUTURES_MAX}"):
+    with pytest.raises(UsageError, match=f"limit is {BRANCHES_MAX}"):
         debugger.answer("crash n2 for 1s")
 
 
@@ -296,7 +300,7 @@ def test_blame_names_all_injected_bugs() -> None:
 @pytest.mark.parametrize(
     ("setup", "why"),
     [
-        (CUT, "no invariant is violated"),
+        (PARTITIONED, "no invariant is violated"),
         (
             msgspec.structs.replace(FAILING, mistakes=("retry_without_session",), seed=1),
             "no invariant is violated|client-side",
@@ -343,13 +347,13 @@ def test_unreachable_position_is_reported(line: str, said: str) -> None:
 
 
 def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
-    story = played(CUT)[0]
+    story = traced_run(PARTITIONED)[0]
     written = next(turn for turn in story.turns if turn.took == DISK)
     asked = next(turn for turn in story.turns if turn.took == REQUEST)
     with pytest.raises(UsageError, match=f"m{written.trigger} is a disk write on {written.node}, not a message"):
-        debugger_after(CUT, f"to {written.step}", f"drop m{written.trigger}")
+        debugger_after(PARTITIONED, f"to {written.step}", f"drop m{written.trigger}")
     with pytest.raises(UsageError, match=f"m{asked.trigger} is a client request to {asked.node}, not a message"):
-        debugger_after(CUT, "to end", f"why m{asked.trigger}")
+        debugger_after(PARTITIONED, "to end", f"why m{asked.trigger}")
 
 
 def test_unknown_node_is_rejected() -> None:
@@ -365,28 +369,28 @@ def test_run_too_long_to_trace_is_rejected() -> None:
 
 def test_output_replaces_files_and_preserves_symlinks_and_pipes(tmp_path: Path) -> None:
     file, link, pipe = tmp_path / "file", tmp_path / "link", tmp_path / "pipe"
-    put_in_place(file, b"old")
+    write_atomically(file, b"old")
     link.symlink_to(file)
-    put_in_place(link, b"new")
+    write_atomically(link, b"new")
     assert link.is_symlink()
     assert file.read_bytes() == b"new"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDWR | os.O_NONBLOCK)
-    put_in_place(pipe, b"through")
+    write_atomically(pipe, b"through")
     assert os.read(reader, 100) == b"through"
     os.close(reader)
     assert pipe.is_fifo()
     with pytest.raises(FileNotFoundError) as refused:
-        put_in_place(tmp_path / "nowhere" / "file", b"")
+        write_atomically(tmp_path / "nowhere" / "file", b"")
     if Path("/dev/full").exists():
         with pytest.raises(OSError, match="No space left on device: '/dev/full'"):
-            put_in_place(Path("/dev/full"), b"much")
+            write_atomically(Path("/dev/full"), b"much")
     assert refused.value.filename == str(tmp_path / "nowhere" / "file")
     assert sorted(path.name for path in tmp_path.iterdir()) == ["file", "link", "pipe"]
 
 
 def test_continue_runs_for_a_duration_or_to_the_end() -> None:
-    debugger = debugger_after(CUT, "to 0.5s")
+    debugger = debugger_after(PARTITIONED, "to 0.5s")
     assert debugger.answer("continue 300ms").step == debugger_after().answer("to 0.8s").step
     assert debugger.answer("continue").step == debugger_after().answer("to end").step
     with pytest.raises(UsageError, match="--live"):
@@ -394,7 +398,7 @@ def test_continue_runs_for_a_duration_or_to_the_end() -> None:
 
 
 def test_branches_show_standard_words_and_store_released_ones() -> None:
-    debugger = debugger_after(CUT, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
+    debugger = debugger_after(PARTITIONED, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
     assert [line.split()[2] for line in debugger.run.setup.overrides] == ["cut", "late"]
     assert [line.split(": ")[1].split()[0] for line in debugger.answer("branches").text[1:]] == ["partition", "delay"]
     assert debugger.answer("branch b").future == "b"

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from cluster.sim.disk import SEGMENT_BYTES, Disk
 
 
@@ -16,7 +16,7 @@ class Bench:
     def __init__(self, seed: int = 1) -> None:
         self.due: list[tuple[int, Callable[[int], None], int]] = []
         self.durable: list[int] = []
-        self.disk = Disk("n1", 100, SeededDice(seed, "disk"), lambda *what: self.due.append(what), self.durable.append)
+        self.disk = Disk("n1", 100, SeededRng(seed, "disk"), lambda *what: self.due.append(what), self.durable.append)
 
     def tick(self) -> None:
         _, act, argument = self.due.pop(0)

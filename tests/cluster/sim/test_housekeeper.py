@@ -54,4 +54,4 @@ def test_old_keys_are_deleted_and_checked_keys_are_kept(interval_s: int, monkeyp
         assert host.replica is not None
         held = [key for key in host.replica.store.keys("", None) if not key.startswith(SLOT_PREFIX)]
         assert generation_of_key(held[0]) == world.housekeeper._removed_before
-        assert set(world.judge.recent_keys) <= set(held)
+        assert set(world.checker.recent_keys) <= set(held)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.check import register
-from cluster.sim.judge import HOT_KEYS_KEPT, Judge, Violated
+from cluster.sim.judge import HOT_KEYS_KEPT, RunChecker, ViolationFound
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
 from cluster.telemetry.control import HistoryLine
@@ -19,16 +19,16 @@ CROWD = (
 INDETERMINATE = "1 invoke w a\n1 ok w a\n2 invoke w b\n2 info w b"
 
 
-def judge() -> Judge:
-    return World(Setup(seed=0)).judge
+def judge() -> RunChecker:
+    return World(Setup(seed=0)).checker
 
 
-def use(judge: Judge, key: str, story: str = INDETERMINATE) -> None:
+def use(judge: RunChecker, key: str, story: str = INDETERMINATE) -> None:
     for line in history(story, key):
         judge.history(line)
 
 
-def use_generations(judge: Judge, first: int, count: int) -> None:
+def use_generations(judge: RunChecker, first: int, count: int) -> None:
     for key_generation in range(first, first + count):
         use(judge, f"{key_generation}/k0")
 
@@ -45,7 +45,7 @@ def test_key_with_an_open_operation_is_kept_and_checked() -> None:
     use(checker, "0/k0", f"{INDETERMINATE}\n7 invoke r")
     use_generations(checker, 1, 2 * HOT_KEYS_KEPT)
     assert "0/k0" in checker._checker._keys
-    with pytest.raises(Violated):
+    with pytest.raises(ViolationFound):
         checker.history(HistoryLine(7, "ok", "read", "0/k0", ("nonsense",), 9_000, "n1"))
 
 
@@ -55,7 +55,7 @@ def test_deferred_violation_is_found_when_its_key_is_retired(monkeypatch: pytest
     monkeypatch.setattr(register, "CROWD_STEPS_MAX", 1)
     checker = judge()
     use(checker, "0/k0", f"{CROWD}\n4 invoke r\n4 ok r nonsense")
-    with pytest.raises(Violated, match="nonsense"):
+    with pytest.raises(ViolationFound, match="nonsense"):
         use_generations(checker, 1, HOT_KEYS_KEPT + 1)
 
 
@@ -71,6 +71,6 @@ def test_long_run_with_faults_tracks_only_recent_keys() -> None:
     world = World(Setup(seed=0, faults=("crash", "cut"), clients=6, think_us=2_000))
     world.begin()
     world.run(200_000)
-    assert world.judge.done.unknown > 20, "some keys must have indeterminate writes"
+    assert world.checker.counters.unknown > 20, "some keys must have indeterminate writes"
     assert world.keys.key_generation > 20
-    assert world.judge._checker.keys <= HOT_KEYS_KEPT
+    assert world.checker._checker.keys <= HOT_KEYS_KEPT

@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.commands.toggles import mistakes
+from cluster.commands.toggles import bug_settings
 from cluster.core.types import MS
-from cluster.sim.repro import read, replay, repro_of, written
+from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import sweep
@@ -55,7 +55,7 @@ QUICK_BUGS = ("pre_vote", "apply_before_commit", "forget_vote_on_restart", "over
 
 
 def test_every_injected_bug_has_a_setup() -> None:
-    assert set(SETUPS) == set(VIOLATES) == set(mistakes())
+    assert set(SETUPS) == set(VIOLATES) == set(bug_settings())
 
 
 @pytest.mark.timeout(300)
@@ -69,7 +69,7 @@ def test_bug_is_found_minimized_and_reproduced(mistake: str) -> None:
     assert found.violation.light == smallest.violation.light
     assert found.violation.light in VIOLATES[mistake]
     assert (len(smallest.schedule), smallest.at_step) <= (len(found.schedule), found.at_step)
-    outcome, same = replay(read(written(repro_of(smallest)), "repro"))
+    outcome, same = replay(decode_repro(encode_repro(build_repro(smallest)), "repro"))
     assert same
     assert outcome.violation == smallest.violation
 

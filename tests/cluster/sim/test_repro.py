@@ -12,21 +12,21 @@ import msgspec
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.sim.repro import read, replay, repro_of, written
+from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
 from cluster.sim.setup import Setup, check_setup
-from cluster.sweep.seeds import CHUNK, Chunk, document, play, processes, sweep
+from cluster.sweep.seeds import SEEDS_PER_CHUNK, Chunk, build_report, process_pool_engine, run_chunk, sweep
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
-from tui.cli.replay import opened
+from tui.cli.replay import open_playback
 
 FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
 SMALL = Setup(seed=0, steps=800)
 
 
 def test_repro_round_trips() -> None:
-    repro = repro_of(run(FAILING))
-    assert read(written(repro), "file") == repro
+    repro = build_repro(run(FAILING))
+    assert decode_repro(encode_repro(repro), "file") == repro
 
 
 @pytest.mark.parametrize(
@@ -44,20 +44,20 @@ def test_repro_round_trips() -> None:
 def test_repro_tolerates_encodings_line_endings_and_gzip(
     saved: Callable[[str], bytes], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    repro = repro_of(run(FAILING))
+    repro = build_repro(run(FAILING))
     file = tmp_path / "repro.json"
-    file.write_bytes(saved(written(repro).decode()))
+    file.write_bytes(saved(encode_repro(repro).decode()))
     assert faultline(["sim", "--json", "--repro", str(file)]) == 1
     assert json.loads(capsys.readouterr().out)["same"] is True
-    playback = opened(str(file))
+    playback = open_playback(str(file))
     playback.recording.close()
     assert playback.note == ""
 
 
 def test_syntax_error_reports_line_and_column() -> None:
-    text = written(repro_of(run(FAILING))).decode()
+    text = encode_repro(build_repro(run(FAILING))).decode()
     with pytest.raises(UsageError, match=r"^f:2: .*column 3 has a left double quotation mark"):
-        read(text.replace('"format"', "“format”").encode(), "f")
+        decode_repro(text.replace('"format"', "“format”").encode(), "f")
 
 
 @pytest.mark.parametrize(
@@ -72,7 +72,7 @@ def test_syntax_error_reports_line_and_column() -> None:
 )
 def test_non_repro_file_is_rejected(change: bytes, words: str) -> None:
     with pytest.raises(UsageError, match=words):
-        read(change, "file")
+        decode_repro(change, "file")
 
 
 @pytest.mark.parametrize(
@@ -90,17 +90,17 @@ def test_non_repro_file_is_rejected(change: bytes, words: str) -> None:
     ],
 )
 def test_invalid_setup_is_rejected(changes: dict[str, object], words: str) -> None:
-    repro = repro_of(run(FAILING))
+    repro = build_repro(run(FAILING))
     spoilt = msgspec.structs.replace(repro, setup=msgspec.structs.replace(repro.setup, **changes))
     with pytest.raises(UsageError, match=words):
-        read(written(spoilt), "file")
+        decode_repro(encode_repro(spoilt), "file")
 
 
 def test_inapplicable_fault_is_omitted_from_the_repro() -> None:
     schedule = ("at 0.01 crash leader for 50ms", "at 0.900000 cut minority | rest for 2s")
     failing = run(Setup(seed=0, mistakes=("check_quorum",), schedule=schedule))
     assert failing.schedule == schedule[1:]
-    assert replay(repro_of(failing))[1]
+    assert replay(build_repro(failing))[1]
 
 
 @pytest.mark.parametrize("change", exhaustive_except(["add n9", "add n9 learner", "replace n2 n9"], ["add n9"]))
@@ -120,7 +120,7 @@ def test_unknown_fault_kind_is_rejected() -> None:
 
 
 def test_sweep_totals_are_independent_of_the_process_count() -> None:
-    alone, together = sweep(SMALL, 0, 9), sweep(SMALL, 0, 9, processes(2))
+    alone, together = sweep(SMALL, 0, 9), sweep(SMALL, 0, 9, process_pool_engine(2))
     assert alone.seeds == together.seeds == 10
     assert alone.trace_hash == together.trace_hash
     assert alone.exercised == together.exercised
@@ -141,15 +141,15 @@ def test_sweep_without_acked_writes_is_vacuous() -> None:
 
 def test_interrupted_sweep_keeps_its_failures() -> None:
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
-        yield play(next(chunks))
+        yield run_chunk(next(chunks))
         raise KeyboardInterrupt
 
     totals = sweep(FAILING, 0, 99, engine)
     assert totals.interrupted
-    assert totals.seeds == CHUNK
+    assert totals.seeds == SEEDS_PER_CHUNK
     assert totals.violating == len(totals.failures) > 0
     assert all(failure.smallest == failure.outcome for failure in totals.failures)  # there was no time to shrink
-    assert document(totals, {})["interrupted"] is True
+    assert build_report(totals, {})["interrupted"] is True
 
 
 def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -164,7 +164,7 @@ def test_interrupt_during_minimization_keeps_the_failures(monkeypatch: pytest.Mo
 
 def test_sweep_report_has_the_documented_fields() -> None:
     totals = sweep(FAILING, 0, 3, stop_after=1)
-    report = document(totals, {0: "repro-0.json"})
+    report = build_report(totals, {0: "repro-0.json"})
     promised = {
         "seeds",
         "steps",
@@ -195,11 +195,11 @@ def test_sweep_report_has_the_documented_fields() -> None:
 
 def test_lost_worker_keeps_earlier_failures() -> None:
     def engine(chunks: Iterator[Chunk]) -> Iterator[list[Outcome]]:
-        yield play(next(chunks))
+        yield run_chunk(next(chunks))
         raise EnvironmentFailed("a process was ended")
 
     totals = sweep(FAILING, 0, 99, engine)
-    assert (totals.interrupted, totals.trouble, totals.seeds) == (True, "a process was ended", CHUNK)
+    assert (totals.interrupted, totals.trouble, totals.seeds) == (True, "a process was ended", SEEDS_PER_CHUNK)
     assert totals.violating == len(totals.failures) > 0
 
 

@@ -8,14 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.toggles import mistakes
+from cluster.commands.toggles import bug_settings
 from cluster.core.raft import descriptions
-from cluster.sim.repro import read, replay
+from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 
 CORPUS = {
-    path.stem: read(path.read_bytes(), path.name) for path in sorted(Path(__file__).with_name("repros").glob("*.json"))
+    path.stem: decode_repro(path.read_bytes(), path.name)
+    for path in sorted(Path(__file__).with_name("repros").glob("*.json"))
 }
 
 
@@ -28,7 +29,7 @@ def reworded(monkeypatch):
 
 
 def test_corpus_covers_every_injected_bug():
-    assert {name: repro.setup.mistakes for name, repro in CORPUS.items()} == {name: (name,) for name in mistakes()}
+    assert {name: repro.setup.mistakes for name, repro in CORPUS.items()} == {name: (name,) for name in bug_settings()}
 
 
 @pytest.mark.parametrize("name", CORPUS)

@@ -10,10 +10,10 @@ import pytest
 
 from cluster.core.raft import election
 from cluster.session.recording import Recording
-from cluster.session.reported import run_of
+from cluster.session.reported import load_recorded_run
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX, decompress_recording, record_run
-from cluster.sim.future import Future
-from cluster.sim.repro import SIMULATOR_REVISION, read, replay, repro_of, written
+from cluster.sim.future import Branch
+from cluster.sim.repro import SIMULATOR_REVISION, build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import FaultBegan, LightChanged
@@ -21,7 +21,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.turns import FIELDS
 from cluster.telemetry.view import EMPTY
 from tui.cli import run as faultline
-from tui.cli.replay import opened
+from tui.cli.replay import open_playback
 
 MONITOR = "leaders are heard"
 FAILING = Setup(
@@ -31,7 +31,7 @@ FAILING = Setup(
 
 @functools.cache
 def saved_repro():
-    return written(repro_of(run(FAILING)))
+    return encode_repro(build_repro(run(FAILING)))
 
 
 @pytest.fixture(autouse=True)
@@ -132,7 +132,7 @@ def test_debug_opens_the_stored_recording_after_a_protocol_change(capsys):
 
 @pytest.mark.usefixtures("changed_protocol")
 def test_replay_opens_the_stored_recording_after_a_protocol_change():
-    recording = opened(save()).recording
+    recording = open_playback(save()).recording
     events = list(recording.events(0, recording.count))
     recording.close()
     assert [event.light for event in events if isinstance(event, LightChanged)] == [MONITOR]
@@ -147,7 +147,7 @@ def test_damaged_recording_is_a_one_line_error_and_does_not_prevent_a_replay(dam
     recording = base64.b64encode(damaged).decode()
     assert faultline(["replay", save(recording=recording, trace_hash="0"), "--chapters"]) == 2
     assert capsys.readouterr().err.count("\n") == 1
-    assert replay(read(Path(save(recording=recording)).read_bytes(), "repro.json"))[1]
+    assert replay(decode_repro(Path(save(recording=recording)).read_bytes(), "repro.json"))[1]
 
 
 @pytest.mark.parametrize(
@@ -158,17 +158,17 @@ def test_recording_ends_in_the_state_of_the_simulation(limits):
     assert len(frames) <= limits.get("bytes_max", RECORDING_BYTES_MAX)
     Path("run.flt").write_bytes(b"FAULTLINE-RECORDING 1\n" + frames)
     recording = Recording("run.flt")
-    recorded = run_of(recording)
+    recorded = load_recorded_run(recording)
     events = list(recording.events(0, recording.count))
     recording.close()
-    simulated = Future("a", FAILING)
+    simulated = Branch("a", FAILING)
     simulated.finish()
 
     assert recording.note == ""
-    assert (len(recorded.story.turns) < len(simulated.story.turns)) == bool(limits)
+    assert (len(recorded.trace.turns) < len(simulated.trace.turns)) == bool(limits)
     for node in FAILING.members:
-        assert [recorded.story.value(node, field, recorded.played) for field in FIELDS] == [
-            simulated.story.value(node, field, simulated.played) for field in FIELDS
+        assert [recorded.trace.value(node, field, recorded.steps_available) for field in FIELDS] == [
+            simulated.trace.value(node, field, simulated.steps_available) for field in FIELDS
         ]
     assert [event.kind for event in events if isinstance(event, FaultBegan)] == ["isolate"]
     assert {node.process for node in fold_all(EMPTY, events).nodes.values()} == {"up"}

@@ -10,8 +10,8 @@ import sys
 import msgspec
 import pytest
 
-from cluster.core.raft.machine import MESSAGES
-from cluster.core.raft.messages import Appended
+from cluster.core.raft.machine import MESSAGE_HANDLERS
+from cluster.core.raft.messages import AppendEntriesResponse
 from cluster.core.raft.state import RaftState
 from cluster.core.types import Micros, NodeId
 from cluster.sim.host import NO_FAILURE
@@ -72,10 +72,10 @@ def test_each_fault_kind_alone_violates_no_invariant(seeds: int) -> None:
 
 
 def test_exception_in_raft_is_a_violation_with_its_location(monkeypatch: pytest.MonkeyPatch) -> None:
-    def divided(s: RaftState, follower: NodeId, message: Appended, now: Micros) -> None:
+    def divided(s: RaftState, follower: NodeId, message: AppendEntriesResponse, now: Micros) -> None:
         raise ZeroDivisionError("by nothing")
 
-    monkeypatch.setitem(MESSAGES, Appended, divided)
+    monkeypatch.setitem(MESSAGE_HANDLERS, AppendEntriesResponse, divided)
     found = run(FAULT_FREE).violation
     assert found is not None
     assert found.light == NO_FAILURE

@@ -10,11 +10,11 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND
-from cluster.sim.repro import read, replay, repro_of, written
+from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import Outcome, run
 from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import Setup
-from cluster.sweep.seeds import processes, sweep
+from cluster.sweep.seeds import process_pool_engine, sweep
 from tests.marks import exhaustive_except
 from tui.cli import run as faultline
 
@@ -131,7 +131,7 @@ def test_expectations_do_not_change_the_run() -> None:
 
 def test_repro_contains_the_script() -> None:
     outcome = run_script("at 1 crash leader\nat 1 expect leader within 50ms")
-    repro = read(written(repro_of(outcome)), "file")
+    repro = decode_repro(encode_repro(build_repro(outcome)), "file")
     assert repro.format == "faultline repro 4"
     assert repro.setup.script == ("at 1.000000 crash leader", "at 1.000000 expect leader within 50ms")
     assert replay(repro)[1]
@@ -142,7 +142,7 @@ def test_scripted_sweep_is_independent_of_the_process_count(last_seed: int) -> N
     setup = msgspec.structs.replace(
         CALM, script=checked_script_lines("at 1 crash leader for 1s\nat 2 heal #9", "drill", CALM.members)
     )
-    alone, together = sweep(setup, 0, last_seed), sweep(setup, 0, last_seed, processes(2))
+    alone, together = sweep(setup, 0, last_seed), sweep(setup, 0, last_seed, process_pool_engine(2))
     assert alone.trace_hash == together.trace_hash
     assert alone.refused == together.refused
     assert any(reason.startswith("at 2.000000 heal 9: ") for reason in alone.refused)

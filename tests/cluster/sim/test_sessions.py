@@ -31,7 +31,7 @@ def test_store_without_deduplication_is_not_linearizable(monkeypatch: pytest.Mon
     ) -> Reply:
         return perform(asked.write)
 
-    monkeypatch.setattr(Sessions, "once", every_time)
+    monkeypatch.setattr(Sessions, "execute_once", every_time)
     violation = run(LOSSY).violation
     assert violation is not None
     assert violation.light == "linearizable"

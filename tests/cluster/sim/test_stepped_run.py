@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.commands.toggles import mistakes
-from cluster.sim.run import Outcome, outcome_of, run
+from cluster.commands.toggles import bug_settings
+from cluster.sim.run import Outcome, build_outcome, run
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder
@@ -21,7 +21,7 @@ def run_in_batches(setup: Setup, batch_steps: int, turn_recorder: TurnRecorder |
     stepped = SteppedRun(setup, turn_recorder=turn_recorder)
     while not stepped.over:
         stepped.advance(batch_steps)
-    return outcome_of(stepped)
+    return build_outcome(stepped)
 
 
 @pytest.mark.parametrize(
@@ -40,7 +40,9 @@ def test_scripted_run_is_the_same_in_traced_batches() -> None:
     assert run_in_batches(SCRIPTED, 77, TurnRecorder([].append)) == run(SCRIPTED)
 
 
-@pytest.mark.parametrize("mistake", exhaustive_except(mistakes(), ("pre_vote", "apply_before_commit", "check_quorum")))
+@pytest.mark.parametrize(
+    "mistake", exhaustive_except(bug_settings(), ("pre_vote", "apply_before_commit", "check_quorum"))
+)
 def test_violation_ends_a_stepped_run_at_the_same_step(mistake: str) -> None:
     setup = Setup(seed=3, steps=3_000, mistakes=(mistake,))
     assert run_in_batches(setup, 13, TurnRecorder([].append)) == run(setup)

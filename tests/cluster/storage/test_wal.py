@@ -37,14 +37,14 @@ def segment(history: list[list[Persist]], zeros: int = 64) -> bytes:
     writer = WalWriter(SALT)
     data = wal.SegmentHeader(1, 1, SALT).encode()
     for batch in history:
-        data += b"".join(writer.records(each) for each in batch)
-        writer.all_synced()
+        data += b"".join(writer.encode_persist(each) for each in batch)
+        writer.mark_synced()
     return data + bytes(zeros)
 
 
 def read(data: bytes) -> tuple[HardState, list[bytes]]:
     replay = wal.Replay()
-    replay.segment(data, "wal", last=True)
+    replay.apply_segment(data, "wal", last=True)
     return replay.hard, [entry.data for entry in replay.entries]
 
 
@@ -56,12 +56,12 @@ def snapshots() -> list[tuple[HardState, list[bytes]]]:
     for batch in HISTORY:
         for each in batch:
             at = ends[-1]
-            block = writer.records(each)
+            block = writer.encode_persist(each)
             offset = 0
             while offset < len(block):
                 offset += wal.RECORD_HEADER_BYTES + int.from_bytes(block[offset + 8 : offset + 12], "big")
                 ends.append(at + offset)
-        writer.all_synced()
+        writer.mark_synced()
     assert ends[-1] == len(data)
     return [read(data[:end]) for end in ends]
 
@@ -134,7 +134,7 @@ def test_zeros_are_a_clean_end() -> None:
 
 
 def test_client_data_cannot_forge_a_record() -> None:
-    forged = WalWriter(salt=SALT + 1).records(persist(1, 1, b"forged"))
+    forged = WalWriter(salt=SALT + 1).encode_persist(persist(1, 1, b"forged"))
     data = segment([[persist(1, 1, b"x" + forged)]], zeros=0)
     assert read(data[:-1]) == (HardState(1, "n1"), [])
 
@@ -162,27 +162,31 @@ def test_contradictory_records_are_rejected(wrong: list[Persist], reason: str) -
 def test_segments_must_be_consecutive() -> None:
     first = segment([[persist(1, 1, b"a")]])
     writer = WalWriter(SALT, 2, wal.Origin(1, 1, HardState(1, "n1")))
-    second = wal.SegmentHeader(2, 3, SALT).encode() + writer.opening() + writer.records(persist(2, 2, b"b"))
+    second = (
+        wal.SegmentHeader(2, 3, SALT).encode() + writer.encode_origin() + writer.encode_persist(persist(2, 2, b"b"))
+    )
     replay = wal.Replay()
-    replay.segment(first, "1", last=False)
-    replay.segment(second, "2", last=True)
+    replay.apply_segment(first, "1", last=False)
+    replay.apply_segment(second, "2", last=True)
     assert [entry.data for entry in replay.entries] == [b"a", b"b"]
     third = wal.SegmentHeader(3, 3, SALT).encode()
     replay = wal.Replay()
-    replay.segment(first, "1", last=False)
+    replay.apply_segment(first, "1", last=False)
     with pytest.raises(CorruptLog, match="segment 3 follows segment 1"):
-        replay.segment(third, "3", last=True)
+        replay.apply_segment(third, "3", last=True)
 
 
 def test_oldest_segment_records_the_preceding_state() -> None:
-    data = wal.SegmentHeader(2, 3, SALT).encode() + WalWriter(SALT, 2).records(persist(2, 2, b"b"))
+    data = wal.SegmentHeader(2, 3, SALT).encode() + WalWriter(SALT, 2).encode_persist(persist(2, 2, b"b"))
     with pytest.raises(CorruptLog, match="no origin record"):
-        wal.Replay().segment(data, "2", last=True)
+        wal.Replay().apply_segment(data, "2", last=True)
 
 
 def later_segment(*bodies: Persist, origin: wal.Origin) -> bytes:
     writer = WalWriter(SALT, 40, origin)
-    return wal.SegmentHeader(5, 41, SALT).encode() + writer.opening() + b"".join(map(writer.records, bodies))
+    return (
+        wal.SegmentHeader(5, 41, SALT).encode() + writer.encode_origin() + b"".join(map(writer.encode_persist, bodies))
+    )
 
 
 ORIGIN = wal.Origin(8, 3, HardState(4, "n2"))
@@ -195,7 +199,7 @@ def image(index: int, term: int) -> Snapshot:
 def test_log_may_begin_with_a_later_segment() -> None:
     """Earlier segments were removed once a snapshot covered them."""
     replay = wal.Replay()
-    replay.segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
+    replay.apply_segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index, replay.hard) == (9, 3, 10, HardState(4, "n2"))
 
 
@@ -205,8 +209,8 @@ def test_log_may_begin_with_a_later_segment() -> None:
 )
 def test_log_is_kept_if_it_holds_the_snapshots_last_entry(index: int, term: int, void: bool) -> None:
     replay = wal.Replay()
-    replay.segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
-    assert replay.meet(image(index, term), "5") is void
+    replay.apply_segment(later_segment(persist(1, 9, b"i", b"j", hard=False), origin=ORIGIN), "5", last=True)
+    assert replay.reconcile(image(index, term), "5") is void
     assert (replay.first_index, replay.base_term, replay.last_index) == (
         (index + 1, term, index) if void else (9, 3, 10)
     )
@@ -215,16 +219,16 @@ def test_log_is_kept_if_it_holds_the_snapshots_last_entry(index: int, term: int,
 def test_gap_between_snapshot_and_log_is_rejected() -> None:
     for snapshot, reason in ((image(7, 3), "the snapshot ends at 7"), (None, "no snapshot")):
         replay = wal.Replay()
-        replay.segment(later_segment(origin=ORIGIN), "5", last=True)
+        replay.apply_segment(later_segment(origin=ORIGIN), "5", last=True)
         with pytest.raises(CorruptLog, match=reason):
-            replay.meet(snapshot, "5")
+            replay.reconcile(snapshot, "5")
 
 
 def test_truncation_into_compacted_entries_takes_the_term_from_the_snapshot() -> None:
     replay = wal.Replay()
-    replay.segment(later_segment(persist(1, 6, b"f", b"g", term=4, cut=6), origin=ORIGIN), "5", last=True)
+    replay.apply_segment(later_segment(persist(1, 6, b"f", b"g", term=4, cut=6), origin=ORIGIN), "5", last=True)
     assert (replay.first_index, replay.base_term, replay.last_index) == (6, None, 7)
-    assert not replay.meet(image(6, 4), "5")
+    assert not replay.reconcile(image(6, 4), "5")
     assert (replay.first_index, replay.base_term, [entry.data for entry in replay.entries]) == (7, 4, [b"g"])
 
 
@@ -232,7 +236,7 @@ def test_installed_snapshot_discards_the_earlier_log() -> None:
     snapshot = image(20, 3)
     install = Persist(2, HardState(3, None), None, 21, (), snapshot, installed=True, keep_from=21)
     replay = wal.Replay()
-    replay.segment(
+    replay.apply_segment(
         segment([[persist(1, 1, b"a", b"b")], [install], [persist(3, 21, b"u", term=3, hard=False)]]), "1", last=True
     )
     assert (replay.first_index, replay.base_term, [entry.data for entry in replay.entries]) == (21, 3, [b"u"])
@@ -240,16 +244,16 @@ def test_installed_snapshot_discards_the_earlier_log() -> None:
 
 def test_origin_that_contradicts_the_earlier_log_is_rejected() -> None:
     replay = wal.Replay()
-    replay.segment(segment([[persist(1, 1, b"a")]]), "1", last=False)
+    replay.apply_segment(segment([[persist(1, 1, b"a")]]), "1", last=False)
     writer = WalWriter(SALT, 2, wal.Origin(7, 1, HardState(1, "n1")))
     with pytest.raises(CorruptLog, match="follows entry 1"):
-        replay.segment(wal.SegmentHeader(2, 3, SALT).encode() + writer.opening(), "2", last=True)
+        replay.apply_segment(wal.SegmentHeader(2, 3, SALT).encode() + writer.encode_origin(), "2", last=True)
 
 
 def test_bad_end_of_a_non_final_segment_is_rejected() -> None:
     data = segment([[persist(1, 1, b"a")]], zeros=0)
     with pytest.raises(CorruptLog, match="later segment"):
-        wal.Replay().segment(data[:-1], "1", last=False)
+        wal.Replay().apply_segment(data[:-1], "1", last=False)
 
 
 def test_commit_index_is_persisted() -> None:
@@ -258,7 +262,7 @@ def test_commit_index_is_persisted() -> None:
     def committed(history: list[list[Persist]], cut_bytes: int = 0) -> tuple[int, int]:
         data = segment(history, zeros=0)
         replay = wal.Replay()
-        replay.segment(data[: len(data) - cut_bytes], "wal", last=True)
+        replay.apply_segment(data[: len(data) - cut_bytes], "wal", last=True)
         return replay.committed
 
     def knowing(persist: Persist, commit: int) -> Persist:
@@ -282,7 +286,7 @@ def test_earlier_releases_read_the_current_format() -> None:
     head = made.encode()
     assert wal.decode_header(head, "wal") == made
     assert struct.unpack(">8sHxxQQII", head) == (wal.MAGIC, 2, 3, 9, SALT, zlib.crc32(head[:-4]))
-    record = WalWriter(SALT).records(msgspec.structs.replace(persist(1, 1, b"a", hard=False), commit=1))
+    record = WalWriter(SALT).encode_persist(msgspec.structs.replace(persist(1, 1, b"a", hard=False), commit=1))
     marker, kind, length, sequence, synced, crc = struct.unpack_from(">4sBxxxIQQI", record)
     assert (marker, kind, length, sequence, synced) == (
         wal.MARKER,

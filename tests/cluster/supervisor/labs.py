@@ -142,7 +142,7 @@ class Labs:
         return [path for path in self.base.iterdir() if path.is_dir()]
 
 
-class Watched:
+class ProcessWatcher:
     """Watches a set of running processes for their exit, using pidfds."""
 
     def __init__(self, pids: list[int]) -> None:

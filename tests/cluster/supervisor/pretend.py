@@ -14,8 +14,8 @@ from pathlib import Path
 from typing import Any, cast
 
 from cluster.clock.monotonic import now_us
-from cluster.processes.children import Children
-from cluster.processes.exits import size_of
+from cluster.processes.children import ProcessOwner
+from cluster.processes.exits import log_size
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 from cluster.supervisor import opening
 from cluster.supervisor.collector import Collector
@@ -23,12 +23,12 @@ from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
 from cluster.supervisor.orders import CommandExecutor
-from cluster.supervisor.seats import Seats
-from cluster.telemetry.control import Caught, LabSpec
+from cluster.supervisor.seats import LabAttachServer
+from cluster.telemetry.control import BreakpointReached, LabSpec
 from cluster.telemetry.events import CommandDone, Event, NodeReady, ProcessChanged, RoleTaken
 
 
-class PretendChildren(Children):
+class FakeProcessOwner(ProcessOwner):
     """A process owner without a zygote. `sent` lists every signal in order."""
 
     def __init__(self) -> None:
@@ -40,7 +40,7 @@ class PretendChildren(Children):
         self._last_pid = 1_000
 
     def spawn(self, name: str, entry: str, payload: bytes, log: Path) -> None:
-        self._log_offsets[log] = size_of(log)
+        self._log_offsets[log] = log_size(log)
         self._last_pid += 1
         self.spawned.append(name)
         self._alive[name] = False
@@ -81,7 +81,7 @@ class PretendChildren(Children):
         return {name.partition(".")[0] for name, stopped in self._alive.items() if stopped}
 
 
-class PretendLab:
+class FakeLab:
     """A lab of `nodes` fake nodes, all up, with `n1` as the leader."""
 
     def __init__(self, path: Path, nodes: int, tasks: asyncio.TaskGroup) -> None:
@@ -92,11 +92,11 @@ class PretendLab:
         self.event_hub = EventHub()
         self.told: list[Event] = []
         self.event_hub.listen(self.told.append)
-        self.children = PretendChildren()
+        self.children = FakeProcessOwner()
         self.lab = lab = Lab(spec, place, self.event_hub, self.children, tasks, lambda _: None)
         self.observers: set[str] = set()
-        self.breakpoint_hits: list[Caught] = []
-        seats = Seats(self.event_hub, lambda *_: None, lambda _: True, lambda _: None)
+        self.breakpoint_hits: list[BreakpointReached] = []
+        seats = LabAttachServer(self.event_hub, lambda *_: None, lambda _: True, lambda _: None)
         self.collector = Collector(
             lab.fleet,
             self.event_hub,
@@ -121,11 +121,11 @@ class PretendLab:
                 name, _, epoch = answer.name.partition(".")
                 if isinstance(answer, Started | Continued) and name in self.lab.members.nodes:
                     ready = NodeReady(name, now_us(), int(epoch), 1, 0, 0)
-                    self.event_hub.tell(ready)
+                    self.event_hub.emit(ready)
                     self.lab.fleet.ready(ready)
 
     def leads(self, node: str, term: int) -> None:
-        self.event_hub.tell(RoleTaken(node, now_us(), "leader", term, node, "votes"))
+        self.event_hub.emit(RoleTaken(node, now_us(), "leader", term, node, "votes"))
 
     def dies(self, node: str, status: int) -> None:
         """Make a node exit unexpectedly."""
@@ -165,9 +165,9 @@ class PretendLab:
 
 
 @asynccontextmanager
-async def pretended(path: Path, nodes: int = 5) -> AsyncIterator[PretendLab]:
+async def fake_lab(path: Path, nodes: int = 5) -> AsyncIterator[FakeLab]:
     async with asyncio.TaskGroup() as tasks:
-        pretend = PretendLab(path, nodes, tasks)
+        pretend = FakeLab(path, nodes, tasks)
         yield pretend
         pretend.lab.begin_shutdown()
         for task in list(tasks._tasks):

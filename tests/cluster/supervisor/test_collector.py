@@ -12,19 +12,19 @@ from cluster.core.errors import ProtocolError
 from cluster.supervisor.clients import ClientConnection
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.nodes import NodeConnection
-from cluster.telemetry.control import Batch, Caught, GoOn, Hello, StopAt
+from cluster.telemetry.control import Batch, BreakpointReached, Hello, ResumeNodes, SetBreakpoints
 from cluster.telemetry.events import NodeComplaint, NodeEvent, NodeState, RumourLearned, TermRun
-from tests.cluster.supervisor.pretend import PretendLab, pretended
-from tests.cluster.supervisor.test_seats import PretendParty
+from tests.cluster.supervisor.pretend import FakeLab, fake_lab
+from tests.cluster.supervisor.test_seats import FakeConnection
 from tests.cluster.telemetry.happened import role, state
 
 
-def greeted(lab: PretendLab, hello: Hello) -> object:
-    return lab.collector._greet(cast(ControlConnection, PretendParty()), hello)
+def greeted(lab: FakeLab, hello: Hello) -> object:
+    return lab.collector._greet(cast(ControlConnection, FakeConnection()), hello)
 
 
 async def test_second_connection_for_a_connected_process_is_rejected(tmp_path: Path) -> None:
-    async with pretended(tmp_path) as lab:
+    async with fake_lab(tmp_path) as lab:
         node, client = greeted(lab, Hello("node", "n1", 1)), greeted(lab, Hello("client", "c1"))
         for impostor in (Hello("node", "n1", 1), Hello("client", "c1")):
             with pytest.raises(ProtocolError, match=f"{impostor.kind} {impostor.name} is already connected"):
@@ -48,7 +48,7 @@ def impossible(at_us: int) -> dict[str, NodeEvent]:
 
 
 async def test_invalid_node_events_are_dropped_and_reported(tmp_path: Path) -> None:
-    async with pretended(tmp_path) as lab:
+    async with fake_lab(tmp_path) as lab:
         node = greeted(lab, Hello("node", "n1", 1))
         assert isinstance(node, NodeConnection)
         good = state("n1", now_us())
@@ -63,33 +63,39 @@ async def test_invalid_node_events_are_dropped_and_reported(tmp_path: Path) -> N
 async def test_node_stopped_before_reporting_its_breakpoint_continues_only_after_the_report(
     tmp_path: Path,
 ) -> None:
-    async with pretended(tmp_path) as lab:
-        collector, parties = lab.collector, {name: PretendParty() for name in ("n1", "n2")}
+    async with fake_lab(tmp_path) as lab:
+        collector, parties = lab.collector, {name: FakeConnection() for name in ("n1", "n2")}
         nodes = {
             name: collector._greet(cast(ControlConnection, party), Hello("node", name, 1))
             for name, party in parties.items()
         }
         lab.lab.nodes.set_breakpoints(("RequestVote",))
-        version = next(message.version for message in reversed(parties["n1"].sent) if isinstance(message, StopAt))
+        version = next(
+            message.version for message in reversed(parties["n1"].sent) if isinstance(message, SetBreakpoints)
+        )
 
         def let_go() -> list[str]:
-            return [name for name, party in parties.items() if any(isinstance(message, GoOn) for message in party.sent)]
+            return [
+                name
+                for name, party in parties.items()
+                if any(isinstance(message, ResumeNodes) for message in party.sent)
+            ]
 
-        nodes["n1"].received(Caught("n1", version))
+        nodes["n1"].received(BreakpointReached("n1", version))
         lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1"]
-        nodes["n2"].received(Caught("n2", version))
+        nodes["n2"].received(BreakpointReached("n2", version))
         assert let_go() == ["n1"], "n2 is at its breakpoint, so the lab freezes again"
         lab.lab.nodes.continue_from_breakpoints(())
         assert let_go() == ["n1", "n2"]
 
 
 async def test_node_at_a_removed_breakpoint_continues_immediately(tmp_path: Path) -> None:
-    async with pretended(tmp_path) as lab:
-        collector, party = lab.collector, PretendParty()
+    async with fake_lab(tmp_path) as lab:
+        collector, party = lab.collector, FakeConnection()
         node = collector._greet(cast(ControlConnection, party), Hello("node", "n1", 1))
         lab.lab.nodes.set_breakpoints(("RequestVote",))
         lab.lab.nodes.set_breakpoints(())
-        node.received(Caught("n1", 1))
-        assert isinstance(party.sent[-1], GoOn)
+        node.received(BreakpointReached("n1", 1))
+        assert isinstance(party.sent[-1], ResumeNodes)
         assert lab.breakpoint_hits == []

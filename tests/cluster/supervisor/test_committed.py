@@ -9,7 +9,7 @@ from cluster.telemetry.events import LeaderCommit
 
 
 def report_commit(committed: CommittedProgress, term: int, index: int) -> None:
-    committed.event(LeaderCommit("n1", 1, index, term))
+    committed.handle_event(LeaderCommit("n1", 1, index, term))
     committed.save()
 
 

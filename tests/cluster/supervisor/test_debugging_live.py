@@ -15,15 +15,15 @@ from cluster.causes.diagram import HELD
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
-from cluster.session.debugging import LiveDebugger, debugging
+from cluster.session.debugging import LiveDebugger, open_live_debugger
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, Event, RoleTaken
 from cluster.telemetry.roster import leader_of
-from tests.cluster.node.lab import soon
-from tests.cluster.supervisor.labs import Labs, Watched, children_of, state_of
+from tests.cluster.node.lab import poll_until
+from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, state_of
 from tests.marks import exhaustive_except
-from tui.modes.debugger.live_run import GONE, STANDS, LiveDebugRun
+from tui.modes.debugger.live_run import STATUS_FROZEN, STATUS_STOPPED, LiveDebugRun
 
 pytestmark = pytest.mark.processes
 
@@ -47,43 +47,43 @@ class RecordingDebugger(LiveDebugger):
 @pytest.fixture
 async def debugger(labs: Labs) -> AsyncIterator[RecordingDebugger]:
     spec = LabSpec(nodes=3, seed=5, turns=True, policy=STEADY, run_base=str(labs.base))
-    async with debugging(spec, lambda name, data: None, 10 * SECOND, RecordingDebugger) as debugger:
+    async with open_live_debugger(spec, lambda name, data: None, 10 * SECOND, RecordingDebugger) as debugger:
         assert isinstance(debugger, RecordingDebugger)
         yield debugger
 
 
 async def test_breakpoint_stops_a_node_before_it_reads_the_message(debugger: RecordingDebugger) -> None:
     old = leader_of(debugger.view)
-    await debugger.ask("break on RequestVote with term > 1")
-    await debugger.ask("crash leader")
-    (stands,) = (await debugger.ask("go")).text
+    await debugger.execute("break on RequestVote with term > 1")
+    await debugger.execute("crash leader")
+    (stands,) = (await debugger.execute("go")).text
     caught = stands.split(": ")[1].split()[0]
     assert f"{caught} stopped before reading m" in stands
-    terms = dict(line.split("  term ") for line in (await debugger.ask("show all term")).text)
+    terms = dict(line.split("  term ") for line in (await debugger.execute("show all term")).text)
     assert terms[caught] == "1", "it has not read the request"
     assert sorted(terms.values()) == ["1", "1", "2"]
-    assert "still in flight" in (await debugger.ask("why")).text[0]
+    assert "still in flight" in (await debugger.execute("why")).text[0]
     assert debugger.view.frozen
 
-    await debugger.ask("break off")
-    await debugger.ask("continue 2s")
+    await debugger.execute("break off")
+    await debugger.execute("continue 2s")
     assert leader_of(debugger.view) not in (None, old)
-    assert (await debugger.ask(f"show {caught} term")).text == (f"{caught}  term 2",)
+    assert (await debugger.execute(f"show {caught} term")).text == (f"{caught}  term 2",)
 
 
 async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
-    await debugger.ask("to AppendEntries")
-    assert "still in flight" in (await debugger.ask("why")).text[0]
-    await debugger.ask("slow followers 5ms")  # other commands do not release the breakpoint
-    await debugger.ask("undo")
-    said = (await debugger.ask("drop")).text[0]
+    await debugger.execute("to AppendEntries")
+    assert "still in flight" in (await debugger.execute("why")).text[0]
+    await debugger.execute("slow followers 5ms")  # other commands do not release the breakpoint
+    await debugger.execute("undo")
+    said = (await debugger.execute("drop")).text[0]
     number, held = int(said.split()[0][1:]), debugger.held
-    await debugger.ask("go 300ms")
-    letter = debugger.run.letter(number)
+    await debugger.execute("go 300ms")
+    letter = debugger.run.find_message(number)
     assert letter is not None
     assert letter.lost is not None
     assert letter.lost.why == "dropped"
-    others = [debugger.run.letter(other) for other in held if other != number]
+    others = [debugger.run.find_message(other) for other in held if other != number]
     assert all(other is not None and other.taken is not None for other in others), (
         "the other held messages were delivered"
     )
@@ -100,7 +100,7 @@ async def test_stopping_and_continuing_cause_no_election_or_clock_gap(debugger: 
         "to Heartbeat from leader",
         "go 1s",
     ):
-        await debugger.ask(line)
+        await debugger.execute(line)
     assert not [event for event in debugger.events[since:] if isinstance(event, ClockGap)]
     elected = [event for event in debugger.events[since:] if isinstance(event, RoleTaken) and event.role != "follower"]
     assert elected == [], "no node started an election"
@@ -121,7 +121,7 @@ async def test_unsupported_commands_raise_usage_errors(debugger: RecordingDebugg
         ("to RequestVote from n9", "unknown node n9"),
     ):
         with pytest.raises(UsageError, match=said):
-            await debugger.ask(line)
+            await debugger.execute(line)
 
 
 @pytest.mark.parametrize("killed", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
@@ -145,8 +145,8 @@ async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: 
             family.extend(children_of(family[2]))
             return len(family) >= 3 + 3 and {state_of(pid) for pid in family[3:]} == {"T"}
 
-        await soon(all_stopped)
-        watched = Watched(family[1:])
+        await poll_until(all_stopped)
+        watched = ProcessWatcher(family[1:])
         os.kill(family[["front", "supervisor", "zygote"].index(killed)], signal.SIGKILL)
         await watched.all_gone()
         _, said = await asyncio.to_thread(front.communicate)  # closes stdin, which ends the UI process
@@ -164,11 +164,11 @@ async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDe
     assert tuple(held) == debugger.held
     assert (went.message, run.view.future.rows[-1].messages) == (held[0], (held[-1],))
     assert run.view.answer == (), "the diagram already shows it"
-    await run.ask("why leader", debugger.run.played)
+    await run.ask("why leader", debugger.run.steps_available)
     assert run.view.reasons
     going = asyncio.create_task(run.ask("go", 0))
-    await soon(lambda: debugger.view.frozen is False)
-    assert run.end(), "Esc and Space freeze the cluster again"
+    await poll_until(lambda: debugger.view.frozen is False)
+    assert run.cancel_command(), "Esc and Space freeze the cluster again"
     went = await going
     assert went is not None
     assert went.newest
@@ -179,9 +179,9 @@ async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDe
 async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
     playing = asyncio.create_task(run.play())
-    await soon(lambda: run.view.source.startswith(STANDS))
+    await poll_until(lambda: run.view.source.startswith(STATUS_FROZEN))
     (supervisor,) = [pid for pid in children_of(os.getpid()) if children_of(pid)]
     os.kill(supervisor, signal.SIGKILL)
     await playing
-    assert (run.view.source, run.view.asked) == (GONE, "the cluster stopped")
+    assert (run.view.source, run.view.asked) == (STATUS_STOPPED, "the cluster stopped")
     assert run.view.answer == (debugger.lost,)

@@ -12,29 +12,29 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.control import History, HistoryLine
 from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, LightChanged
 from cluster.telemetry.view import ClusterView
-from tests.cluster.supervisor.pretend import PretendLab, pretended
+from tests.cluster.supervisor.pretend import FakeLab, fake_lab
 
 WITHIN_US = 5_000_000
 
 
 @pytest.fixture
-async def lab(tmp_path: Path) -> AsyncIterator[PretendLab]:
-    async with pretended(tmp_path) as lab:
+async def lab(tmp_path: Path) -> AsyncIterator[FakeLab]:
+    async with fake_lab(tmp_path) as lab:
         yield lab
 
 
-async def _until(lab: PretendLab, holds: Callable[[ClusterView], bool]) -> None:
-    assert await lab.event_hub.until(holds, WITHIN_US)
+async def _until(lab: FakeLab, holds: Callable[[ClusterView], bool]) -> None:
+    assert await lab.event_hub.wait_until(holds, WITHIN_US)
 
 
-def _answers(lab: PretendLab, seat: str) -> list[CommandDone]:
+def _answers(lab: FakeLab, seat: str) -> list[CommandDone]:
     return [event for event in lab.all_of(CommandDone) if event.seat == seat]
 
 
 # ---- every ----------------------------------------------------------------------------------------------------------
 
 
-async def test_every_runs_immediately_and_repeats_until_healed(lab: PretendLab) -> None:
+async def test_every_runs_immediately_and_repeats_until_healed(lab: FakeLab) -> None:
     assert lab.order("every 100ms skew any +5ms for 1s") == "#1 every 100ms skew any +5ms for 1s"
     await _until(lab, lambda view: len(view.faults) >= 4)
     skews = [began for began in lab.all_of(FaultBegan) if began.kind == "skew"]
@@ -43,12 +43,12 @@ async def test_every_runs_immediately_and_repeats_until_healed(lab: PretendLab) 
     assert skews[2].at_us - skews[0].at_us >= 150_000, "twice 100 ms, however late a busy machine gave the first"
     lab.order("heal")
     count = len(lab.all_of(FaultBegan))
-    assert not await lab.event_hub.until(lambda view: bool(view.faults), 300_000)
+    assert not await lab.event_hub.wait_until(lambda view: bool(view.faults), 300_000)
     assert len(lab.all_of(FaultBegan)) == count
 
 
 async def test_every_expires_and_undo_ends_the_repetition(
-    lab: PretendLab,
+    lab: FakeLab,
 ) -> None:
     lab.order("every 100ms for 250ms loss all 5%")
     await _until(lab, lambda view: any(past.fault.kind == "every" for past in view.past_faults))
@@ -59,16 +59,16 @@ async def test_every_expires_and_undo_ends_the_repetition(
     assert lab.order("undo").startswith("ended #5 every 3600s dup all 5%")
 
 
-async def test_every_is_suspended_during_a_freeze(lab: PretendLab) -> None:
+async def test_every_is_suspended_during_a_freeze(lab: FakeLab) -> None:
     lab.order("freeze")
     lab.order("every 100ms loss all 5%")
-    assert not await lab.event_hub.until(lambda view: len(view.faults) > 1, 300_000)
+    assert not await lab.event_hub.wait_until(lambda view: len(view.faults) > 1, 300_000)
     lab.order("thaw")
     await _until(lab, lambda view: len(view.faults) > 1)
 
 
 async def test_every_rejects_an_unknown_node_but_not_a_vacant_role(
-    lab: PretendLab,
+    lab: FakeLab,
 ) -> None:
     assert "unknown node n9" in lab.refused("every 1s pause n9")
     lab.order("crash n1")
@@ -81,14 +81,14 @@ async def test_every_rejects_an_unknown_node_but_not_a_vacant_role(
 # ---- expect ---------------------------------------------------------------------------------------------------------
 
 
-async def _expect(lab: PretendLab, text: str, meanwhile: Callable[[], object] = lambda: None) -> CommandDone:
+async def _expect(lab: FakeLab, text: str, meanwhile: Callable[[], object] = lambda: None) -> CommandDone:
     lab.executor.execute("bob", 9_998, text)
     meanwhile()
     await _until(lab, lambda view: view.last_command == text)
     return _answers(lab, "bob")[-1]
 
 
-async def test_crashed_leader_does_not_satisfy_expect_leader(lab: PretendLab) -> None:
+async def test_crashed_leader_does_not_satisfy_expect_leader(lab: FakeLab) -> None:
     lab.ask("crash n1")  # the exit is not reported yet
     done = await _expect(lab, "expect leader within 2s", lambda: (lab.kernel(), lab.leads("n2", 2)))
     assert done.ok
@@ -96,7 +96,7 @@ async def test_crashed_leader_does_not_satisfy_expect_leader(lab: PretendLab) ->
     assert not lab.all_of(LightChanged)
 
 
-async def test_minority_leader_violates_expect_leader(lab: PretendLab) -> None:
+async def test_minority_leader_violates_expect_leader(lab: FakeLab) -> None:
     lab.order("cut n1,n2 | rest")
     done = await _expect(lab, "expect leader within 100ms")
     assert not done.ok
@@ -123,7 +123,7 @@ async def test_minority_leader_violates_expect_leader(lab: PretendLab) -> None:
     ],
 )
 async def test_expectation_is_checked_against_the_cluster_state(
-    lab: PretendLab, before: str, text: str, ok: bool, answer: str
+    lab: FakeLab, before: str, text: str, ok: bool, answer: str
 ) -> None:
     lab.ask(before)
     lab.kernel()
@@ -138,10 +138,10 @@ def _rounded(answer: str) -> str:
     return f"{after} {0 if ms < 100 else 100} {what}"
 
 
-async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: PretendLab) -> None:
+async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: FakeLab) -> None:
     def acknowledged(f: str) -> None:
         at_us = now_us()
-        lab.lab.checkers.history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
+        lab.lab.checkers.add_history(History((HistoryLine(1, "ok", f, "k", ("1",), at_us, "n1"),), ()), at_us)
 
     acknowledged("write")
     assert not (await _expect(lab, "expect writes within 100ms", lambda: acknowledged("read"))).ok
@@ -152,13 +152,13 @@ async def test_expect_writes_counts_only_newly_acknowledged_writes(lab: PretendL
     assert _answers(lab, "eve")[-1].ok
 
 
-async def test_role_that_matches_no_node_is_a_violation(lab: PretendLab) -> None:
+async def test_role_that_matches_no_node_is_a_violation(lab: FakeLab) -> None:
     lab.order("crash all")
     assert (await _expect(lab, "expect leader up for 1s")).outcome is CommandOutcome.MISSED
     assert lab.event_hub.view.lights["expectations"].state == "violated"
 
 
-async def test_heal_cancels_only_repeated_expectations(lab: PretendLab) -> None:
+async def test_heal_cancels_only_repeated_expectations(lab: FakeLab) -> None:
     lab.order("every 1h expect n2 up for 1h")
     lab.executor.execute("bob", 9_998, "expect n2 up for 1h")
     await _expect(lab, "expect n1 up within 1s")  # the repetition starts meanwhile

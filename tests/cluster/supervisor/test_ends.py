@@ -18,14 +18,14 @@ from cluster.processes.children import ZYGOTE_GONE
 from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import FaultEnded, LabClosed
-from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, Watched, children_of, parent_of, state_of
+from tests.cluster.supervisor.labs import DEADLINE_S, Labs, Listener, ProcessWatcher, children_of, parent_of, state_of
 
 pytestmark = pytest.mark.processes
 
 ROOT = Path(__file__).resolve().parents[3]
 
 
-async def _open_faulty_lab(labs: Labs) -> tuple[Listener, Watched]:
+async def _open_faulty_lab(labs: Labs) -> tuple[Listener, ProcessWatcher]:
     """Start a lab with a paused node and a partition, and watch all its processes."""
     lab = await labs.open()
     await lab.order("cut leader | rest")
@@ -33,7 +33,7 @@ async def _open_faulty_lab(labs: Labs) -> tuple[Listener, Watched]:
     view = await lab.until(lambda view: view.nodes["n2"].process == "paused")
     assert paused.targets == ("n2",)
     assert state_of(view.nodes["n2"].pid) == "T"
-    return lab, Watched(_lab_pids(lab))
+    return lab, ProcessWatcher(_lab_pids(lab))
 
 
 def _lab_pids(lab: Listener) -> list[int]:
@@ -144,7 +144,7 @@ async def _front(labs: Labs, keep: str = "") -> tuple[subprocess.Popen[bytes], d
 async def test_killed_ui_process_leaves_nothing_behind(labs: Labs) -> None:
     front, pids = await _front(labs)
     zygote = parent_of(pids["node"])
-    family = Watched([pids["supervisor"], zygote, *children_of(zygote)])
+    family = ProcessWatcher([pids["supervisor"], zygote, *children_of(zygote)])
     front.kill()
     front.communicate()
     await family.all_gone()
@@ -160,7 +160,7 @@ async def test_kept_lab_outlives_its_ui_process_until_stopped(labs: Labs) -> Non
     assert seat.view.nodes["n2"].process == "paused"  # the welcome message carries the full state
     assert len(seat.view.faults) == 2
     zygote = parent_of(pids["node"])
-    family = Watched([pids["supervisor"], zygote, *children_of(zygote)])
+    family = ProcessWatcher([pids["supervisor"], zygote, *children_of(zygote)])
     await seat.session.close(end=True)
     await family.all_gone()
     assert labs.run_dirs == []
@@ -183,7 +183,7 @@ async def test_ui_process_dying_before_it_attaches_leaves_nothing_behind(labs: L
     front.stdin.write(len(body).to_bytes(4, "big") + body)
     front.stdin.flush()
     assert await asyncio.to_thread(front.stdout.read)  # Opened
-    family = Watched([front.pid, *children_of(front.pid)])
+    family = ProcessWatcher([front.pid, *children_of(front.pid)])
     front.stdin.close()
     await family.all_gone(3.0)
     assert front.wait() == 0
@@ -212,7 +212,7 @@ def _pid(lab: Listener) -> int:
 
 async def test_unresponsive_lab_is_reported_with_a_kill_command(labs: Labs, monkeypatch: pytest.MonkeyPatch) -> None:
     lab = await labs.open()
-    family, supervisor = Watched(_lab_pids(lab)), _pid(lab)
+    family, supervisor = ProcessWatcher(_lab_pids(lab)), _pid(lab)
     os.kill(supervisor, signal.SIGSTOP)
     monkeypatch.setattr("cluster.session.live._WELCOME_WITHIN_S", 0.1)
     with pytest.raises(EnvironmentFailed, match=rf"handshake timed out.* kill -9 {supervisor}$"):

@@ -236,9 +236,9 @@ async def test_observer_receives_events_but_cannot_run_commands(labs: Labs) -> N
     await lab.order("pause n1 30s")
     await observer.until(lambda view: _process(view, "n1") == "paused")
     from cluster.net.wire import CONTROL
-    from cluster.telemetry.control import Ask
+    from cluster.telemetry.control import SubmitCommand
 
-    observer.session._line.send(CONTROL, Ask(1, "heal"))  # bypasses the client-side check
+    observer.session._line.send(CONTROL, SubmitCommand(1, "heal"))  # bypasses the client-side check
     await lab.until(lambda view: view.last_answer == "observers cannot run commands")
     assert lab.view.faults
 

@@ -10,9 +10,9 @@ from cluster.core.errors import UsageError
 from cluster.core.raft.membership import Membership, encode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.node.segments import Segments
-from cluster.supervisor.data import settled
-from cluster.supervisor.initial_voters import initial_voters_of
+from cluster.node.segments import SegmentedLog
+from cluster.supervisor.data import apply_stored_membership
+from cluster.supervisor.initial_voters import infer_initial_voters
 from cluster.telemetry.control import LabSpec
 from tests.released.samples import unpacked
 
@@ -23,7 +23,7 @@ THREE = NODES[:3]
 def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | None = None) -> None:
     """Write a node directory whose log has one ordinary entry followed by these configurations."""
     directory.mkdir()
-    log = Segments(directory)
+    log = SegmentedLog(directory)
     entries = (
         Entry(term, EntryKind.NOOP, b""),
         *(Entry(term, EntryKind.CONFIG, encode_membership(change)) for change in changes),
@@ -51,7 +51,7 @@ def disk(directory: Path, term: int, *changes: Membership, snapshot: Snapshot | 
 def test_nodes_with_a_term_imply_the_voters(tmp_path: Path) -> None:
     for node in NODES:
         disk(tmp_path / node, 2 if node in ("n1", "n3") else 0)  # n2 was down the whole time
-    assert initial_voters_of(tmp_path, NODES) == THREE
+    assert infer_initial_voters(tmp_path, NODES) == THREE
 
 
 @pytest.mark.parametrize(
@@ -69,20 +69,20 @@ def test_first_membership_change_reveals_the_initial_voters(tmp_path: Path, firs
     disk(tmp_path / "n1", 1, first, Membership(NODES))
     disk(tmp_path / "n2", 1)  # n2 has not received the change
     disk(tmp_path / "n5", 1, first, Membership(NODES))
-    assert initial_voters_of(tmp_path, NODES) == THREE
+    assert infer_initial_voters(tmp_path, NODES) == THREE
 
 
 def test_snapshot_membership_takes_precedence(tmp_path: Path) -> None:
     disk(tmp_path / "n1", 3, snapshot=Snapshot(9, 3, Membership(("n1", "n2")), b""))
     disk(tmp_path / "n2", 3, snapshot=Snapshot(12, 3, Membership(THREE), b""))
-    assert initial_voters_of(tmp_path, NODES) == THREE
+    assert infer_initial_voters(tmp_path, NODES) == THREE
 
 
 def test_damaged_log_is_ignored(tmp_path: Path) -> None:
     disk(tmp_path / "n1", 1)
     disk(tmp_path / "n5", 1)
     (tmp_path / "n5" / "wal-00000001.log").write_bytes(b"garbage")
-    assert initial_voters_of(tmp_path, NODES) == ("n1",)
+    assert infer_initial_voters(tmp_path, NODES) == ("n1",)
 
 
 def test_truncated_log_is_still_used(tmp_path: Path) -> None:
@@ -90,12 +90,12 @@ def test_truncated_log_is_still_used(tmp_path: Path) -> None:
         disk(tmp_path / node, 1)
     path = tmp_path / "n3" / "wal-00000001.log"
     path.write_bytes(path.read_bytes()[:300])
-    assert initial_voters_of(tmp_path, NODES) == THREE
+    assert infer_initial_voters(tmp_path, NODES) == THREE
 
 
 @pytest.mark.parametrize(("archive", "folder"), [("data-wal2.tar.gz", "d"), ("data-recovered-snap1.tar.gz", "r")])
 def test_released_data_rejects_other_voters_and_names_its_own(archive: str, folder: str, tmp_path: Path) -> None:
     data = str(unpacked(archive, tmp_path) / folder)
-    assert settled(LabSpec(nodes=0, data_dir=data)).founders == THREE
+    assert apply_stored_membership(LabSpec(nodes=0, data_dir=data)).founders == THREE
     with pytest.raises(UsageError, match="-n 3 --voters 3,"):
-        settled(LabSpec(nodes=3, voters=1, data_dir=data))
+        apply_stored_membership(LabSpec(nodes=3, voters=1, data_dir=data))

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.causes.merging import Merger
+from cluster.causes.merging import TraceMerger
 from cluster.causes.rendering import render
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.causes.why import why_turn
 from cluster.clock.monotonic import now_us
-from cluster.telemetry.control import LabSpec, Turns
+from cluster.telemetry.control import LabSpec, TraceBatch
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
-from tests.cluster.causes.runs import leaders
+from tests.cluster.causes.runs import election_wins
 from tests.cluster.supervisor.labs import Labs
 
 pytestmark = pytest.mark.processes
@@ -28,8 +28,8 @@ def _all_follow(view: ClusterView) -> bool:
 
 async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     lab = await labs.open(LabSpec(nodes=3, seed=7, turns=True), stand=False)
-    heard: list[Turns] = []
-    lab.session.hear_turns(heard.append)
+    heard: list[TraceBatch] = []
+    lab.session.subscribe_to_trace(heard.append)
     view = await lab.until(_all_follow)
     old = leader_of(view)
     await lab.order(f"crash {old}")
@@ -40,14 +40,14 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     count = len(heard)
     assert view.lab is not None
 
-    story = Story()
-    merger = Merger(story.add, view.lab.at_us)
+    story = RunTrace()
+    merger = TraceMerger(story.add, view.lab.at_us)
     for turns in heard:
-        merger.reports(turns.node, turns.body)
+        merger.add_reports(turns.node, turns.body)
     for event in lab.heard:
-        merger.event(event)
+        merger.add_event(event)
     merger.settle(now_us())
-    won = next(turn for turn in reversed(leaders(story)) if turn.node == new)
+    won = next(turn for turn in reversed(election_wins(story)) if turn.node == new)
     told = "\n".join(map(render, why_turn(story, won)))
     assert f"{new}'s election timer expires" in told
     # On a busy machine, an election or two may fail first. The crash caused the first of them.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from tests.cluster.supervisor.pretend import pretended
+from tests.cluster.supervisor.pretend import fake_lab
 
 
 async def _let_non_voters_start() -> None:
@@ -14,7 +14,7 @@ async def _let_non_voters_start() -> None:
 
 
 async def test_non_voters_start_and_a_crashed_voter_stays_down(tmp_path: Path) -> None:
-    async with pretended(tmp_path, 7) as lab:
+    async with fake_lab(tmp_path, 7) as lab:
         assert (lab.states("n5"), lab.states("n6")) == (["starting", "up"], [])
         lab.order("crash n5 for 1min")
         await _let_non_voters_start()
@@ -25,7 +25,7 @@ async def test_non_voters_start_and_a_crashed_voter_stays_down(tmp_path: Path) -
 
 
 async def test_node_crashed_before_its_start_stays_down_until_restarted(tmp_path: Path) -> None:
-    async with pretended(tmp_path, 8) as lab:
+    async with fake_lab(tmp_path, 8) as lab:
         assert lab.order("crash n6,n7") == "#1 crash n6,n7"
         await _let_non_voters_start()
         lab.kernel()
@@ -36,7 +36,7 @@ async def test_node_crashed_before_its_start_stays_down_until_restarted(tmp_path
 
 
 async def test_node_paused_before_its_start_stays_paused_until_healed(tmp_path: Path) -> None:
-    async with pretended(tmp_path, 7) as lab:
+    async with fake_lab(tmp_path, 7) as lab:
         lab.order("pause n6")
         await _let_non_voters_start()
         lab.kernel()
@@ -46,7 +46,7 @@ async def test_node_paused_before_its_start_stays_paused_until_healed(tmp_path: 
 
 
 async def test_voter_that_exited_before_the_election_is_not_restarted(tmp_path: Path) -> None:
-    async with pretended(tmp_path, 7) as lab:
+    async with fake_lab(tmp_path, 7) as lab:
         lab.dies("n5", 1)
         await _let_non_voters_start()
         lab.kernel()

@@ -14,22 +14,22 @@ from cluster.faults.leases import LEASES_MAX, MEMORY_LOST
 from cluster.supervisor import orders
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.control import Hello, RanOnce, RunOnce
+from cluster.telemetry.control import Hello, RunOnce, RunOnceResult
 from cluster.telemetry.events import CommandDone, FaultBegan, FaultEnded, FreezeChanged, PlanChanged
-from tests.cluster.supervisor.pretend import PretendLab, pretended
-from tests.cluster.supervisor.test_seats import PretendParty
+from tests.cluster.supervisor.pretend import FakeLab, fake_lab
+from tests.cluster.supervisor.test_seats import FakeConnection
 
 
 @pytest.fixture
-async def lab(tmp_path: Path) -> AsyncIterator[PretendLab]:
-    async with pretended(tmp_path) as lab:
+async def lab(tmp_path: Path) -> AsyncIterator[FakeLab]:
+    async with fake_lab(tmp_path) as lab:
         yield lab
 
 
 # ---- targets and rejections ------------------------------------------------------------------------------------------
 
 
-async def test_roles_are_resolved_when_the_command_runs(lab: PretendLab) -> None:
+async def test_roles_are_resolved_when_the_command_runs(lab: FakeLab) -> None:
     assert lab.order("isolate leader") == "#1 isolate n1"
     lab.leads("n4", 2)
     assert lab.order("pause leader,leader+1 3s") == "#2 pause n4,n5 for 3s"
@@ -40,7 +40,7 @@ async def test_roles_are_resolved_when_the_command_runs(lab: PretendLab) -> None
     assert (began.text, began.asked, began.targets, began.by) == ("isolate n1", "isolate leader", ("n1",), "ada")
 
 
-async def test_observer_and_invalid_commands_are_rejected_without_effect(lab: PretendLab) -> None:
+async def test_observer_and_invalid_commands_are_rejected_without_effect(lab: FakeLab) -> None:
     lab.observers.add("eve")
     assert lab.refused("pause n1", "eve") == "observers cannot run commands"
     assert lab.refused("paws n1").startswith("column 1: unknown command 'paws'")
@@ -49,7 +49,7 @@ async def test_observer_and_invalid_commands_are_rejected_without_effect(lab: Pr
     assert lab.children.sent == []
 
 
-async def test_commands_are_rejected_during_shutdown(lab: PretendLab) -> None:
+async def test_commands_are_rejected_during_shutdown(lab: FakeLab) -> None:
     lab.lab.begin_shutdown()
     assert lab.refused("pause n1") == "the lab is shutting down"
 
@@ -57,7 +57,7 @@ async def test_commands_are_rejected_during_shutdown(lab: PretendLab) -> None:
 # ---- pauses and crashes -------------------------------------------------------------------------------------------
 
 
-async def test_node_is_shown_paused_only_after_the_kernel_reports_it(lab: PretendLab) -> None:
+async def test_node_is_shown_paused_only_after_the_kernel_reports_it(lab: FakeLab) -> None:
     lab.ask("pause n2")
     assert lab.children.sent == [("n2.1", "SIGSTOP")]
     assert lab.process("n2") == "up"  # the stop is not reported yet
@@ -67,7 +67,7 @@ async def test_node_is_shown_paused_only_after_the_kernel_reports_it(lab: Preten
     assert lab.process("n2") == "up"
 
 
-async def test_crash_ends_the_pause_and_the_restarted_node_is_not_paused(lab: PretendLab) -> None:
+async def test_crash_ends_the_pause_and_the_restarted_node_is_not_paused(lab: FakeLab) -> None:
     lab.order("pause n2,n3")
     lab.order("crash n2")
     ended, began = lab.all_of(FaultEnded), lab.all_of(FaultBegan)
@@ -81,7 +81,7 @@ async def test_crash_ends_the_pause_and_the_restarted_node_is_not_paused(lab: Pr
     assert lab.process("n3") == "paused"
 
 
-async def test_down_node_cannot_be_paused_or_crashed(lab: PretendLab) -> None:
+async def test_down_node_cannot_be_paused_or_crashed(lab: FakeLab) -> None:
     lab.order("crash n2")
     assert lab.refused("pause n2") == "n2 is already down"
     assert lab.refused("crash n2") == "n2 is already down"
@@ -89,7 +89,7 @@ async def test_down_node_cannot_be_paused_or_crashed(lab: PretendLab) -> None:
     assert lab.refused("crash n2,n3") == "n2, n3 are already down"
 
 
-async def test_node_stays_down_until_its_last_crash_ends(lab: PretendLab) -> None:
+async def test_node_stays_down_until_its_last_crash_ends(lab: FakeLab) -> None:
     lab.order("crash n2,n3")
     lab.order("restart n3")
     lab.order("crash n3")
@@ -99,7 +99,7 @@ async def test_node_stays_down_until_its_last_crash_ends(lab: PretendLab) -> Non
     assert lab.process("n3") == "up"
 
 
-async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: PretendLab) -> None:
+async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: FakeLab) -> None:
     lab.order("pause n2")
     for _ in range(LEASES_MAX - 1):
         lab.order("pause n3 1h")
@@ -109,14 +109,14 @@ async def test_command_rejected_at_the_fault_limit_changes_nothing(lab: PretendL
     assert lab.all_of(FaultEnded) == []
 
 
-async def test_restart_applies_only_to_down_nodes(lab: PretendLab) -> None:
+async def test_restart_applies_only_to_down_nodes(lab: FakeLab) -> None:
     assert lab.refused("restart n1,n2") == "n1, n2 are not down: use crash first, or resume for a paused node"
     lab.order("crash n1")
     assert lab.order("restart all") == "restarting n1 from disk"
     assert [ended.why for ended in lab.all_of(FaultEnded)] == ["undone"]
 
 
-async def test_resume_ends_only_the_pauses_of_its_targets(lab: PretendLab) -> None:
+async def test_resume_ends_only_the_pauses_of_its_targets(lab: FakeLab) -> None:
     lab.order("pause n2,n3")
     lab.order("isolate n2")
     lab.order("resume n2")
@@ -129,19 +129,19 @@ async def test_resume_ends_only_the_pauses_of_its_targets(lab: PretendLab) -> No
     assert lab.ask("resume all").outcome is CommandOutcome.NEEDLESS
 
 
-async def test_resume_without_a_target_ends_a_freeze(lab: PretendLab) -> None:
+async def test_resume_without_a_target_ends_a_freeze(lab: FakeLab) -> None:
     lab.order("freeze")
     assert "frozen" in lab.refused("resume n2")
     lab.order("resume")
     assert not lab.lab.leases.frozen
 
 
-async def test_standard_verb_is_shown_but_the_released_verb_is_stored(lab: PretendLab) -> None:
+async def test_standard_verb_is_shown_but_the_released_verb_is_stored(lab: FakeLab) -> None:
     assert lab.order("partition n1 | n2") == "#1 partition n1 | n2"
     assert [(fault.kind, fault.text) for fault in lab.all_of(FaultBegan)] == [("cut", "cut n1 | n2")]
 
 
-async def test_restart_all_and_heal_succeed_on_a_healthy_cluster(lab: PretendLab) -> None:
+async def test_restart_all_and_heal_succeed_on_a_healthy_cluster(lab: FakeLab) -> None:
     for text in ("restart all", "restart followers,minority", "heal all", "heal"):
         assert lab.ask(text).outcome is CommandOutcome.NEEDLESS
     assert lab.refused("restart leader").startswith("n1 is not down")
@@ -150,7 +150,7 @@ async def test_restart_all_and_heal_succeed_on_a_healthy_cluster(lab: PretendLab
     assert lab.order("restart all") == "restarting n3 from disk"
 
 
-async def test_exited_node_stays_down_until_restarted(lab: PretendLab) -> None:
+async def test_exited_node_stays_down_until_restarted(lab: FakeLab) -> None:
     lab.dies("n3", 4)
     assert lab.process("n3") == "down"
     assert lab.event_hub.view.nodes["n3"].why == "exited with 4"
@@ -161,7 +161,7 @@ async def test_exited_node_stays_down_until_restarted(lab: PretendLab) -> None:
     assert lab.process("n3") == "up"
 
 
-async def test_node_started_during_a_freeze_is_frozen(lab: PretendLab) -> None:
+async def test_node_started_during_a_freeze_is_frozen(lab: FakeLab) -> None:
     lab.order("crash n2")
     lab.dies("n3", 1)
     lab.order("freeze")
@@ -175,7 +175,7 @@ async def test_node_started_during_a_freeze_is_frozen(lab: PretendLab) -> None:
 # ---- commands for the whole lab --------------------------------------------------------------------------------------
 
 
-async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: PretendLab) -> None:
+async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: FakeLab) -> None:
     lab.order("pause n4")
     assert lab.order("freeze") == "lab frozen; use resume to continue"
     assert lab.children.stopped == {*lab.lab.members.nodes, "c1"}
@@ -191,7 +191,7 @@ async def test_freeze_stops_everything_and_thaw_keeps_pauses(lab: PretendLab) ->
     assert [event.frozen for event in lab.all_of(FreezeChanged)] == [True, False]
 
 
-async def test_undo_ends_only_the_operators_own_faults(lab: PretendLab) -> None:
+async def test_undo_ends_only_the_operators_own_faults(lab: FakeLab) -> None:
     lab.order("pause n1", "ada")
     lab.order("pause n2", "bob")
     assert lab.order("undo", "ada") == "ended #1 pause n1"
@@ -200,7 +200,7 @@ async def test_undo_ends_only_the_operators_own_faults(lab: PretendLab) -> None:
     assert lab.order("heal", "ada") == "ended #2 pause n2"  # heal ends every operator's faults
 
 
-async def test_heal_without_a_matching_fault(lab: PretendLab) -> None:
+async def test_heal_without_a_matching_fault(lab: FakeLab) -> None:
     assert lab.order("heal") == "no active faults"
     lab.order("loss n1>n2 20%")
     assert lab.refused("heal n3") == "no fault affects n3"
@@ -208,14 +208,14 @@ async def test_heal_without_a_matching_fault(lab: PretendLab) -> None:
     assert lab.order("heal n2") == "ended #1 loss n1 > n2 20%"
 
 
-async def test_heal_summarizes_many_faults_in_one_line(lab: PretendLab) -> None:
+async def test_heal_summarizes_many_faults_in_one_line(lab: FakeLab) -> None:
     for node in lab.lab.members.nodes:
         lab.order(f"skew {node} +1s")
     assert lab.order("heal").endswith("#4 skew n4 +1s and 1 more")
     assert lab.all_of(PlanChanged)[-1].plan.nodes == ()
 
 
-async def test_wipe_requires_a_down_node(lab: PretendLab, tmp_path: Path) -> None:
+async def test_wipe_requires_a_down_node(lab: FakeLab, tmp_path: Path) -> None:
     disk = tmp_path / "nodes" / "n2"
     (disk / "0001.wal").write_bytes(b"x")
     assert lab.refused("wipe n2") == "n2 is still running: use crash before wipe"
@@ -227,14 +227,14 @@ async def test_wipe_requires_a_down_node(lab: PretendLab, tmp_path: Path) -> Non
     assert lab.order("undo") == f"ended #1 crash n2 ({MEMORY_LOST})"  # the wipe itself is over
 
 
-async def test_transfer_takes_one_other_voter(lab: PretendLab) -> None:
+async def test_transfer_takes_one_other_voter(lab: FakeLab) -> None:
     assert lab.ask("transfer n1").outcome is CommandOutcome.NEEDLESS
     assert lab.refused("transfer followers") == "transfer takes one node, got 4"
     lab.order("freeze")
     assert lab.refused("transfer n2") == "the lab is frozen: run resume first"
 
 
-async def test_added_node_is_available_to_the_next_command(lab: PretendLab) -> None:
+async def test_added_node_is_available_to_the_next_command(lab: FakeLab) -> None:
     """The membership change itself may still be waiting for a leader."""
     lab.executor.execute("ada", 900, "add n6")
     lab.kernel()
@@ -243,7 +243,7 @@ async def test_added_node_is_available_to_the_next_command(lab: PretendLab) -> N
     assert "n7" not in lab.lab.members.nodes
 
 
-async def test_rumour_put_and_get_fail_without_a_recipient(lab: PretendLab, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_rumour_put_and_get_fail_without_a_recipient(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     assert lab.refused("rumour tea") == "no node is running to receive the rumor"
     monkeypatch.setattr(orders, "_OPERATION_WITHIN_S", 0.0)
     for request, text in enumerate(("put a b", "get a"), 900):
@@ -251,17 +251,17 @@ async def test_rumour_put_and_get_fail_without_a_recipient(lab: PretendLab, monk
         assert await _answered(lab, request) == (False, "no workload client is connected")
 
 
-async def test_early_put_is_served_by_the_first_client_to_connect(lab: PretendLab) -> None:
+async def test_early_put_is_served_by_the_first_client_to_connect(lab: FakeLab) -> None:
     lab.executor.execute("ada", 900, "put a b")
-    party = PretendParty()
+    party = FakeConnection()
     client = lab.collector._greet(cast(ControlConnection, party), Hello("client", "c1"))
     await _some_turns()
     (asked,) = [message for message in party.sent if isinstance(message, RunOnce)]
-    client.received(RanOnce(asked.request, "ok", "written"))
+    client.received(RunOnceResult(asked.request, "ok", "written"))
     assert await _answered(lab, 900) == (True, "written")
 
 
-async def _answered(lab: PretendLab, request: int) -> tuple[bool, str]:
+async def _answered(lab: FakeLab, request: int) -> tuple[bool, str]:
     await _some_turns()
     (done,) = [event for event in lab.all_of(CommandDone) if event.request == request]
     return done.ok, done.answer
@@ -273,7 +273,7 @@ async def _some_turns() -> None:
         await asyncio.sleep(0)
 
 
-async def test_workload_command_sets_the_rate(lab: PretendLab) -> None:
+async def test_workload_command_sets_the_rate(lab: FakeLab) -> None:
     assert lab.order("workload on") == "workload: 40 operations per second"
     assert lab.order("workload 7") == "workload: 7 operations per second"
     assert lab.lab.clients.rate_each == 7
@@ -281,7 +281,7 @@ async def test_workload_command_sets_the_rate(lab: PretendLab) -> None:
     assert lab.order("workload on") == "workload: 7 operations per second"  # the previous rate
 
 
-async def test_set_changes_the_policy_for_nodes_started_later(lab: PretendLab) -> None:
+async def test_set_changes_the_policy_for_nodes_started_later(lab: FakeLab) -> None:
     assert (
         lab.order("set ack_before_fsync on") == "ack_before_fsync set to on; applies to each node when it next starts"
     )
@@ -290,19 +290,19 @@ async def test_set_changes_the_policy_for_nodes_started_later(lab: PretendLab) -
     assert lab.lab.members.policy.raft.election_min_us == 150_000
 
 
-async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: PretendLab, tmp_path: Path) -> None:
+async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: FakeLab, tmp_path: Path) -> None:
     (tmp_path / "nodes" / "n3" / "0001.wal").write_bytes(b"x")
     lab.order("crash n1")
     lab.order("freeze")
     lab.executor.execute("ada", 900, "reset")
     assert lab.refused("pause n2") == "a reset is in progress: wait for it to finish"
     plans = len(lab.all_of(PlanChanged))
-    assert await lab.event_hub.until(lambda view: not view.faults, 5_000_000)
+    assert await lab.event_hub.wait_until(lambda view: not view.faults, 5_000_000)
     lab.kernel()  # all are killed
-    assert await lab.event_hub.until(lambda view: len(lab.all_of(PlanChanged)) > plans, 5_000_000)
+    assert await lab.event_hub.wait_until(lambda view: len(lab.all_of(PlanChanged)) > plans, 5_000_000)
     lab.kernel()  # all are restarted
     lab.leads("n5", 1)
-    assert await lab.event_hub.until(lambda view: view.last_command == "reset", 5_000_000)
+    assert await lab.event_hub.wait_until(lambda view: view.last_command == "reset", 5_000_000)
     done = [event for event in lab.all_of(CommandDone) if event.request == 900]
     assert [(event.ok, event.answer.split(" in ")[0]) for event in done] == [(True, "cluster reset")]
     assert {lab.process(node) for node in lab.lab.members.nodes} == {"up"}
@@ -311,16 +311,16 @@ async def test_reset_rejects_concurrent_commands_and_gives_a_clean_cluster(lab: 
     assert lab.order("pause n2") == "#2 pause n2"
 
 
-async def test_expired_fault_is_reported_as_expired(lab: PretendLab) -> None:
+async def test_expired_fault_is_reported_as_expired(lab: FakeLab) -> None:
     lab.order("pause n1 1ms")
-    assert await lab.event_hub.until(lambda view: not view.faults, 5_000_000)
+    assert await lab.event_hub.wait_until(lambda view: not view.faults, 5_000_000)
     lab.kernel()
     assert [ended.why for ended in lab.all_of(FaultEnded)] == ["expired"]
     assert lab.process("n1") == "up"
     assert lab.event_hub.view.now_us <= now_us()
 
 
-async def test_to_role_leader_freezes_once_at_the_next_election(lab: PretendLab) -> None:
+async def test_to_role_leader_freezes_once_at_the_next_election(lab: FakeLab) -> None:
     lab.order("to role leader")
     assert (lab.event_hub.view.until, lab.children.stopped) == ("role leader", set())
     lab.leads("n2", 2)
@@ -333,7 +333,7 @@ async def test_to_role_leader_freezes_once_at_the_next_election(lab: PretendLab)
     assert lab.children.stopped == set(), "once"
 
 
-async def test_to_role_leader_resumes_a_frozen_lab_and_thaw_cancels_it(lab: PretendLab) -> None:
+async def test_to_role_leader_resumes_a_frozen_lab_and_thaw_cancels_it(lab: FakeLab) -> None:
     lab.order("freeze")
     lab.order("to role leader")
     assert lab.children.stopped == set()
@@ -342,7 +342,7 @@ async def test_to_role_leader_resumes_a_frozen_lab_and_thaw_cancels_it(lab: Pret
     assert not lab.event_hub.view.frozen
 
 
-async def test_rapid_pace_commands_each_move_one_step(lab: PretendLab) -> None:
+async def test_rapid_pace_commands_each_move_one_step(lab: FakeLab) -> None:
     for _ in range(3):  # without waiting for the previous result
         lab.executor.execute("ada", 0, "pace slower")
     assert lab.event_hub.view.plan.pace == 0.1

@@ -7,10 +7,10 @@ from itertools import pairwise
 import msgspec
 import pytest
 
-from cluster.commands.toggles import mistakes, mistakes_in
+from cluster.commands.toggles import bug_settings, bugs_in
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy, RaftPolicy
-from cluster.supervisor.process import seeded
+from cluster.supervisor.process import with_seed
 from cluster.supervisor.profiles import (
     PROFILES,
     check_spec,
@@ -53,12 +53,12 @@ def test_first_election_timeouts_are_staggered_by_one_heartbeat(profile: str) ->
 
 def test_seed_zero_is_kept_and_a_missing_seed_is_random() -> None:
     check_spec(LabSpec(seed=0))
-    assert seeded(LabSpec(seed=0)).seed == 0
-    assert 1 <= (seeded(LabSpec()).seed or 0) <= 0xFFFF
+    assert with_seed(LabSpec(seed=0)).seed == 0
+    assert 1 <= (with_seed(LabSpec()).seed or 0) <= 0xFFFF
 
 
 def test_no_profile_has_an_injected_bug() -> None:
-    assert all(mistakes_in(policy) == () for policy in PROFILES.values())
+    assert all(bugs_in(policy) == () for policy in PROFILES.values())
 
 
 def _boolean_fields(policy: Policy) -> dict[tuple[str, str], bool]:
@@ -73,10 +73,10 @@ def _boolean_fields(policy: Policy) -> dict[tuple[str, str], bool]:
     }
 
 
-@pytest.mark.parametrize("mistake", mistakes())
+@pytest.mark.parametrize("mistake", bug_settings())
 def test_each_injected_bug_changes_exactly_its_field(mistake: str) -> None:
     policy = policy_of(LabSpec(mistakes=(mistake,)))
-    assert mistakes_in(policy) == (mistake,)
+    assert bugs_in(policy) == (mistake,)
     changed = {
         where[1] for where, value in _boolean_fields(policy).items() if value != _boolean_fields(Policy())[where]
     }
@@ -85,8 +85,8 @@ def test_each_injected_bug_changes_exactly_its_field(mistake: str) -> None:
 
 def test_every_boolean_raft_field_is_an_injectable_bug() -> None:
     booleans = {field for field in RaftPolicy.__struct_fields__ if isinstance(getattr(RaftPolicy(), field), bool)}
-    assert booleans <= set(mistakes())
-    assert set(mistakes_in(policy_of(LabSpec(mistakes=tuple(mistakes()))))) == set(mistakes())
+    assert booleans <= set(bug_settings())
+    assert set(bugs_in(policy_of(LabSpec(mistakes=tuple(bug_settings()))))) == set(bug_settings())
 
 
 def test_explicit_policy_is_used_unchanged() -> None:

@@ -17,24 +17,24 @@ from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL
 from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.seats import SEATS_MAX, PendingEvents, Seat, Seats
+from cluster.supervisor.seats import ATTACHED_CLIENTS_MAX, AttachedClient, LabAttachServer, PendingEvents
 from cluster.telemetry.control import (
-    Ask,
     Batch,
     ControlMessage,
+    EventBatch,
     Goodbye,
-    Heard,
-    HearTurns,
     Hello,
     PauseEvents,
-    Turns,
+    SubmitCommand,
+    SubscribeTrace,
+    TraceBatch,
     Welcome,
 )
 from cluster.telemetry.events import CommandDone, Event, Heartbeat, LabClosed, PlanChanged, SeatChanged
 from tests.cluster.telemetry.happened import opened, ops, process, state
 
 
-class PretendParty:
+class FakeConnection:
     """A fake connection that records what was sent."""
 
     def __init__(self) -> None:
@@ -56,7 +56,7 @@ class PretendParty:
 
     @property
     def heard(self) -> list[Event]:
-        return [event for message in self.sent if isinstance(message, Heard) for event in message.events]
+        return [event for message in self.sent if isinstance(message, EventBatch) for event in message.events]
 
 
 class Room:
@@ -64,20 +64,20 @@ class Room:
 
     def __init__(self, *, ends: bool = True) -> None:
         self.event_hub = EventHub()
-        self.event_hub.tell(opened())
+        self.event_hub.emit(opened())
         self.asked: list[tuple[str, int, str, bool]] = []
         self.deserted: list[bool] = []
-        self.seats = Seats(
+        self.seats = LabAttachServer(
             self.event_hub,
             lambda *asked: self.asked.append(asked),
             lambda end: bool(self.deserted.append(end)) or ends,
             lambda _: None,
         )
 
-    def attach(self, name: str = "", *, observer: bool = False) -> tuple[Seat, PretendParty]:
-        party = PretendParty()
+    def attach(self, name: str = "", *, observer: bool = False) -> tuple[AttachedClient, FakeConnection]:
+        party = FakeConnection()
         seat = self.seats.greet(cast(ControlConnection, party), Hello("seat", name, observer=observer))
-        assert isinstance(seat, Seat)
+        assert isinstance(seat, AttachedClient)
         return seat, party
 
 
@@ -149,7 +149,7 @@ async def test_client_receives_the_current_view_and_then_events() -> None:
     welcome = party.sent[0]
     assert isinstance(welcome, Welcome)
     assert (welcome.seat, welcome.view.lab) == ("ada", opened())
-    room.event_hub.tell(process("n1", "up", 5))
+    room.event_hub.emit(process("n1", "up", 5))
     seat.flush()
     assert [type(event) for event in party.heard] == [SeatChanged, type(process("n1", "up", 5))]
     assert room.seats.has_had_operator
@@ -159,7 +159,7 @@ async def test_client_can_attach_after_many_long_rejected_commands() -> None:
     """The whole view must fit in one frame."""
     room = Room()
     line = "é" * LINE_CHARS_MAX
-    room.event_hub.tell(
+    room.event_hub.emit(
         *(CommandDone(number, "ada", number, line, False, f"what is {line}?") for number in range(1_000))
     )
     _, party = room.attach("bob")
@@ -174,16 +174,16 @@ async def test_names_are_unique_and_bounded() -> None:
 
 async def test_client_count_is_bounded() -> None:
     room = Room()
-    for _ in range(SEATS_MAX):
+    for _ in range(ATTACHED_CLIENTS_MAX):
         room.attach("ada")
-    with pytest.raises(ProtocolError, match=f"maximum {SEATS_MAX}"):
+    with pytest.raises(ProtocolError, match=f"maximum {ATTACHED_CLIENTS_MAX}"):
         room.attach("ada")
 
 
 async def test_command_is_forwarded_with_its_client_and_request_id() -> None:
     room = Room()
     seat, _ = room.attach("ada")
-    seat.received(Ask(7, "heal"))
+    seat.received(SubmitCommand(7, "heal"))
     assert room.asked == [("ada", 7, "heal", False)]
     with pytest.raises(ProtocolError, match="unexpected Batch"):
         seat.received(Batch(()))
@@ -195,7 +195,7 @@ async def test_command_burst_yields_to_the_event_loop(monkeypatch: pytest.Monkey
     seat, _ = room.attach("ada")
     monkeypatch.setattr(asyncio.get_running_loop(), "time", lambda: len(room.asked) / 1_000)
     for number in range(30):
-        seat.received(Ask(number, "heal"))
+        seat.received(SubmitCommand(number, "heal"))
     seat.received(Goodbye())
     assert len(room.asked) == 1
     turns = 0
@@ -210,9 +210,9 @@ async def test_too_many_pending_commands_disconnect_the_client() -> None:
     room = Room()
     seat, _ = room.attach("ada")
     for number in range(2_001):
-        seat.received(Ask(number, "heal"))
+        seat.received(SubmitCommand(number, "heal"))
     with pytest.raises(ProtocolError, match="more than 2000 pending commands from ada"):
-        seat.received(Ask(2_001, "heal"))
+        seat.received(SubmitCommand(2_001, "heal"))
     seat.ended()
     await asyncio.sleep(0)
     assert len(room.asked) == 1
@@ -231,9 +231,9 @@ async def test_few_large_fault_plans_are_queued() -> None:
 async def test_observer_commands_are_marked_even_after_its_goodbye() -> None:
     room = Room()
     eve, _ = room.attach("eve", observer=True)
-    eve.received(Ask(1, "heal"))
+    eve.received(SubmitCommand(1, "heal"))
     eve.received(Goodbye())
-    eve.received(Ask(2, "heal"))
+    eve.received(SubmitCommand(2, "heal"))
     for _ in range(3):
         await asyncio.sleep(0)
     assert room.asked == [("eve", 1, "heal", True), ("eve", 2, "heal", True)]
@@ -249,8 +249,8 @@ async def test_busy_client_is_sent_nothing_until_writable() -> None:
     party.busy = True
     told = len(party.heard)
     for at in range(1_000):
-        room.event_hub.tell(state("n1", at), Heartbeat(at, 0))
-    room.event_hub.tell(_event(1_000))
+        room.event_hub.emit(state("n1", at), Heartbeat(at, 0))
+    room.event_hub.emit(_event(1_000))
     seat.flush()
     assert len(party.heard) == told
     party.busy = False
@@ -261,24 +261,24 @@ async def test_busy_client_is_sent_nothing_until_writable() -> None:
 async def test_steps_are_sent_before_later_events_and_missed_ones_are_counted() -> None:
     room = Room()
     seat, party = room.attach("ada")
-    seat.received(HearTurns())
+    seat.received(SubscribeTrace())
     seat.flush()
     told = len(party.sent)
 
     def pass_on(body: bytes) -> None:
-        room.seats.forward_turns(turns := Turns("n1", body), CONTROL.encode(turns))
+        room.seats.forward_turns(turns := TraceBatch("n1", body), CONTROL.encode(turns))
 
     pass_on(b"a")
     pass_on(b"b")
-    room.event_hub.tell(_event(1))
+    room.event_hub.emit(_event(1))
     seat.flush()
-    assert party.sent[told:] == [Turns("n1", b"a"), Turns("n1", b"b"), Heard((_event(1),))]
+    assert party.sent[told:] == [TraceBatch("n1", b"a"), TraceBatch("n1", b"b"), EventBatch((_event(1),))]
     party.busy = True
     pass_on(b"c")
     party.busy = False
     pass_on(b"d")
     seat.flush()
-    assert party.sent[-1] == Turns("n1", b"d", missed=1)
+    assert party.sent[-1] == TraceBatch("n1", b"d", missed=1)
 
 
 async def test_client_that_overflows_its_queue_is_disconnected() -> None:
@@ -286,7 +286,7 @@ async def test_client_that_overflows_its_queue_is_disconnected() -> None:
     seat, party = room.attach("ada")
     seat._pending = PendingEvents(bound=5)
     party.busy = True
-    room.event_hub.tell(*map(_event, range(6)))
+    room.event_hub.emit(*map(_event, range(6)))
     assert party.aborted
 
 
@@ -297,8 +297,8 @@ async def test_large_fault_plans_are_split_across_frames() -> None:
     nodes = [f"n{number}" for number in range(1, 51)]
     links = tuple(LinkFault(a, b, loss=0.1, lease=1) for a in nodes for b in nodes if a != b)
     plans = [PlanChanged(version, FaultPlan(version, links), ()) for version in range(1, 51)]
-    assert sum(len(CONTROL.encode(Heard((plan,)))) for plan in plans) > FRAME_BYTES_MAX
-    room.event_hub.tell(*plans)
+    assert sum(len(CONTROL.encode(EventBatch((plan,)))) for plan in plans) > FRAME_BYTES_MAX
+    room.event_hub.emit(*plans)
     seat.flush()
     assert [event for event in party.heard if isinstance(event, PlanChanged)] == plans
 
@@ -353,7 +353,7 @@ async def test_close_flushes_and_disconnects_every_client() -> None:
     room = Room()
     ada, at_ada = room.attach("ada")
     at_ada.busy = True
-    room.event_hub.tell(_event(5))
+    room.event_hub.emit(_event(5))
 
     def hang_up() -> None:
         at_ada.closed = True
@@ -372,14 +372,14 @@ async def test_paused_client_stays_attached_and_gets_a_fresh_view() -> None:
     await asyncio.sleep(0)
     before = len(at_ada.sent)
     for number in range(30_000):  # more events than a client's queue holds
-        room.event_hub.tell(CommandDone(number, "bob", number, "heal", True, ""))
+        room.event_hub.emit(CommandDone(number, "bob", number, "heal", True, ""))
     assert (room.event_hub.view.seats, at_ada.aborted, len(at_ada.sent)) == (("ada",), False, before)
     ada.received(PauseEvents(False))
     await asyncio.sleep(0)
     (welcome,) = at_ada.sent[before:]
     assert isinstance(welcome, Welcome)
     assert welcome.view == room.event_hub.view
-    room.event_hub.tell(_event(30_000))
+    room.event_hub.emit(_event(30_000))
     ada.flush()
     assert at_ada.heard[-1] == _event(30_000)
     assert room.deserted == []
@@ -390,6 +390,6 @@ async def test_paused_client_still_receives_lab_closed() -> None:
     ada, at_ada = room.attach("ada")
     ada.received(PauseEvents(True))
     await asyncio.sleep(0)
-    room.event_hub.tell(LabClosed(1, True, "over"))
+    room.event_hub.emit(LabClosed(1, True, "over"))
     ada.flush(force=True)
     assert isinstance(at_ada.heard[-1], LabClosed)

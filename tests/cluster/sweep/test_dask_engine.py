@@ -19,7 +19,7 @@ from distributed import Client
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.setup import Setup
-from cluster.sweep.dask_engine import SCHEME, machines
+from cluster.sweep.dask_engine import SCHEME, cluster_engine
 from cluster.sweep.seeds import Totals, sweep
 from tests.architecture.source import CHECKOUT
 from tests.e2e.fronts import faultline
@@ -112,7 +112,7 @@ def make_worker_killer(here: Farm, after_seeds: int) -> tuple[Callable[[Totals],
 @pytest.mark.timeout(120)
 def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
     with farm(tmp_path, "only") as here:
-        remote = sweep(SMALL, 0, 3, machines(here.address))
+        remote = sweep(SMALL, 0, 3, cluster_engine(here.address))
     local = sweep(SMALL, 0, 3)
     assert (remote.seeds, remote.trace_hash, remote.exercised) == (4, local.trace_hash, local.exercised)
 
@@ -123,7 +123,7 @@ def test_remote_sweep_matches_local_sweep(tmp_path: Path) -> None:
 def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
     with farm(tmp_path, "one", "two") as here:
         progress, had = make_worker_killer(here, after_seeds=8)
-        far = sweep(SMALL, 0, SEEDS - 1, machines(here.address), progress=progress)
+        far = sweep(SMALL, 0, SEEDS - 1, cluster_engine(here.address), progress=progress)
     assert had
     assert had[0] > 0
     near = sweep(SMALL, 0, SEEDS - 1)
@@ -135,10 +135,10 @@ def test_killed_worker_loses_no_seed(tmp_path: Path) -> None:
 @pytest.mark.processes
 @pytest.mark.timeout(120)
 def test_sweep_reports_when_no_worker_is_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cluster.sweep.dask_engine.LONELY_S", 0.2)
+    monkeypatch.setattr("cluster.sweep.dask_engine.WORKER_CHECK_INTERVAL_S", 0.2)
     with farm(tmp_path, "only") as here:
         progress, had = make_worker_killer(here, after_seeds=8)
-        totals = sweep(SMALL, 0, SEEDS - 1, machines(here.address), progress=progress)
+        totals = sweep(SMALL, 0, SEEDS - 1, cluster_engine(here.address), progress=progress)
     assert had
     assert "no workers left" in totals.trouble
     assert totals.interrupted
@@ -161,12 +161,12 @@ def test_scheduler_of_another_version_is_reported_in_one_line(tmp_path: Path) ->
 
 
 def test_port_that_never_responds_is_reported_as_no_scheduler(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cluster.sweep.dask_engine.PATIENCE_S", 0.2)
+    monkeypatch.setattr("cluster.sweep.dask_engine.CONNECT_TIMEOUT_S", 0.2)
     with (
         socket.create_server(("127.0.0.1", 0)) as silent,
         pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"),
     ):
-        sweep(SMALL, 0, 3, machines(f"dask://127.0.0.1:{silent.getsockname()[1]}"))
+        sweep(SMALL, 0, 3, cluster_engine(f"dask://127.0.0.1:{silent.getsockname()[1]}"))
 
 
 @pytest.mark.parametrize(
@@ -174,16 +174,16 @@ def test_port_that_never_responds_is_reported_as_no_scheduler(monkeypatch: pytes
 )
 def test_invalid_address_is_rejected(address: str) -> None:
     with pytest.raises(UsageError, match="HOST:PORT"):
-        machines(address)
+        cluster_engine(address)
 
 
 def test_missing_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("cluster.sweep.dask_engine.PATIENCE_S", 0.2)
+    monkeypatch.setattr("cluster.sweep.dask_engine.CONNECT_TIMEOUT_S", 0.2)
     with pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"):
-        sweep(SMALL, 0, 3, machines("dask://127.0.0.1:1"))
+        sweep(SMALL, 0, 3, cluster_engine("dask://127.0.0.1:1"))
 
 
 def test_missing_package_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "distributed", None)
     with pytest.raises(EnvironmentFailed, match="'sweep' extra"):
-        sweep(SMALL, 0, 3, machines("dask://127.0.0.1:8786"))
+        sweep(SMALL, 0, 3, cluster_engine("dask://127.0.0.1:8786"))

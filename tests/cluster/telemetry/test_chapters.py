@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from cluster.core.types import SECOND
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
-from cluster.telemetry.chapters import ChapterEventFilter, Outline, outline
+from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
 from cluster.telemetry.command_outcome import CommandOutcome
 from tests.cluster.telemetry.happened import fault, light, opened, ops, process, role, up
 
@@ -18,7 +18,7 @@ BEGUN = [opened(SECOND), *up(at_us=SECOND + MS), role("n1", "leader", 1, 2 * SEC
 def of(*events: e.Event) -> Outline:
     """Outline a recording that starts at 1 s and has these events after its first election."""
     tells = ChapterEventFilter()
-    return outline((number, event) for number, event in enumerate([*BEGUN, *events]) if tells(event))
+    return build_outline((number, event) for number, event in enumerate([*BEGUN, *events]) if tells(event))
 
 
 def texts(*events: e.Event) -> list[str]:
@@ -30,7 +30,7 @@ def healed(number: int, at_us: int) -> e.FaultEnded:
 
 
 def test_first_leader_belongs_to_the_first_chapter() -> None:
-    late = outline(enumerate([opened(SECOND), *up(at_us=SECOND), role("n2", "leader", 1, 12 * SECOND)]))
+    late = build_outline(enumerate([opened(SECOND), *up(at_us=SECOND), role("n2", "leader", 1, 12 * SECOND)]))
     assert [(chapter.at_us, chapter.text) for chapter in late.chapters] == [(0, "3 nodes start; n2 wins term 1")]
 
 
@@ -125,7 +125,7 @@ def test_many_simultaneous_events_are_summarized_by_count() -> None:
 def test_current_chapter_is_found_by_event_position() -> None:
     found = of(fault(1, "pause n1", 5 * SECOND), e.PlanChanged(5 * SECOND, FaultPlan(), (("n1", "n2", "n3"),)))
     begins = [chapter.told for chapter in found.chapters]
-    assert [found.at(told) for told in (0, begins[0], begins[1] - 1, begins[1], 99)] == [0, 1, 1, 2, 2]
+    assert [found.chapter_at(told) for told in (0, begins[0], begins[1] - 1, begins[1], 99)] == [0, 1, 1, 2, 2]
 
 
 def test_uneventful_recording_is_recognized() -> None:

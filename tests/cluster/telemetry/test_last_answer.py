@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.telemetry.last_answer import keeps_last_answer, keeps_last_answer_per_node
+from cluster.telemetry.last_answer import memoize_last, memoize_last_per_node
 
 
 class Report(msgspec.Struct, frozen=True):
@@ -15,7 +15,7 @@ class Report(msgspec.Struct, frozen=True):
 def test_same_report_is_processed_once() -> None:
     read: list[Report] = []
 
-    @keeps_last_answer_per_node
+    @memoize_last_per_node
     def highest(report: Report, least: int) -> int:
         read.append(report)
         return max(least, *report.figures)
@@ -31,7 +31,7 @@ def test_same_report_is_processed_once() -> None:
 def test_different_object_is_recomputed() -> None:
     asked: list[list[int]] = []
 
-    @keeps_last_answer
+    @memoize_last
     def total(figures: list[int]) -> int:
         asked.append(figures)
         return sum(figures)

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, Quorum, quorums
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 
@@ -32,50 +32,54 @@ def _leads(view: ClusterView, seconds: float, last: int, commit: int) -> Cluster
 
 def test_healthy_majority_has_a_quorum() -> None:
     view = sample.healthy()
-    assert quorums(view) == (Quorum(QUORUM, 5, "n3"),)
-    assert quorums(_ended(view, "n1", "n2")) == (Quorum(QUORUM, 3, "n3"),)
-    assert quorums(_disks(view, "slow", "n1", "n2", "n4")) == (Quorum(QUORUM, 5, "n3"),)
+    assert quorum_statuses(view) == (QuorumStatus(QUORUM, 5, "n3"),)
+    assert quorum_statuses(_ended(view, "n1", "n2")) == (QuorumStatus(QUORUM, 3, "n3"),)
+    assert quorum_statuses(_disks(view, "slow", "n1", "n2", "n4")) == (QuorumStatus(QUORUM, 5, "n3"),)
 
 
 def test_third_hung_disk_stops_writes() -> None:
     view = sample.healthy()
-    assert quorums(_disks(view, "hang", "n1", "n2")) == (Quorum(QUORUM, 3, "n3"),)
-    assert quorums(_disks(view, "hang", "n1", "n2", "n4")) == (Quorum(NO_WRITES, 2, "n3", "3 disks hang"),)
-    assert quorums(_disks(_ended(view, "n5"), "fail", "n1", "n2")) == (Quorum(NO_WRITES, 2, "n3", "2 disks fail"),)
+    assert quorum_statuses(_disks(view, "hang", "n1", "n2")) == (QuorumStatus(QUORUM, 3, "n3"),)
+    assert quorum_statuses(_disks(view, "hang", "n1", "n2", "n4")) == (
+        QuorumStatus(NO_WRITES, 2, "n3", "3 disks hang"),
+    )
+    assert quorum_statuses(_disks(_ended(view, "n5"), "fail", "n1", "n2")) == (
+        QuorumStatus(NO_WRITES, 2, "n3", "2 disks fail"),
+    )
 
 
 def test_leaderless_status_depends_on_whether_an_election_can_succeed() -> None:
     view = sample.healthy()
-    assert quorums(_ended(view, "n3")) == (Quorum(NO_LEADER, 4),)
-    assert quorums(_ended(view, "n3", "n1", "n2")) == (Quorum(NO_QUORUM, 2),)
-    assert quorums(_disks(_ended(view, "n3"), "hang", "n1")) == (Quorum(NO_LEADER, 3),), (
+    assert quorum_statuses(_ended(view, "n3")) == (QuorumStatus(NO_LEADER, 4),)
+    assert quorum_statuses(_ended(view, "n3", "n1", "n2")) == (QuorumStatus(NO_QUORUM, 2),)
+    assert quorum_statuses(_disks(_ended(view, "n3"), "hang", "n1")) == (QuorumStatus(NO_LEADER, 3),), (
         "a vote that is not on disk does not count"
     )
 
 
 def test_each_partition_side_has_its_own_status() -> None:
     view = fold_all(sample.healthy(), sample.cut(sample.ZERO + 60 * SECOND, 1, ("n1", "n2", "n4"), ("n3", "n5")))
-    assert [(quorum.word, quorum.count) for quorum in quorums(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
+    assert [(quorum.word, quorum.count) for quorum in quorum_statuses(view)] == [(NO_LEADER, 3), (NO_QUORUM, 2)]
 
 
 def test_stalled_writes_are_reported_although_nodes_look_healthy() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
-    assert quorums(view)[0].word == QUORUM
+    assert quorum_statuses(view)[0].word == QUORUM
     stuck = _leads(_leads(view, 0.9, 1_310, 1_204), 2, 1_320, 1_204)
-    assert quorums(stuck) == (Quorum(NO_WRITES, 5, "n3", "nothing committed for 2 s"),)
-    assert quorums(_leads(stuck, 0.1, 1_330, 1_205))[0].word == QUORUM
+    assert quorum_statuses(stuck) == (QuorumStatus(NO_WRITES, 5, "n3", "nothing committed for 2 s"),)
+    assert quorum_statuses(_leads(stuck, 0.1, 1_330, 1_205))[0].word == QUORUM
     idle = _leads(_leads(sample.healthy(), 0.1, 1_204, 1_204), 60, 1_205, 1_204)
-    assert quorums(idle)[0].word == QUORUM, "a write that came just now has not waited"
+    assert quorum_statuses(idle)[0].word == QUORUM, "a write that came just now has not waited"
 
 
 def test_freeze_does_not_count_as_waiting() -> None:
     view = _leads(sample.healthy(), 0.1, 1_300, 1_204)
     stood = fold_all(view, [e.FreezeChanged(view.now_us, True), e.FreezeChanged(view.now_us + 60 * SECOND, False)])
-    assert quorums(stood)[0].word == QUORUM
+    assert quorum_statuses(stood)[0].word == QUORUM
 
 
 def test_write_wait_is_measured_in_lab_time() -> None:
     view = fold_all(sample.healthy(), [e.PlanChanged(sample.healthy().now_us, FaultPlan(2, pace=0.1), ())])
     waits = _leads(_leads(view, 0.1, 1_300, 1_204), 5, 1_310, 1_204)
-    assert quorums(waits)[0].word == QUORUM
-    assert quorums(_leads(waits, 10, 1_320, 1_204))[0].word == NO_WRITES
+    assert quorum_statuses(waits)[0].word == QUORUM
+    assert quorum_statuses(_leads(waits, 10, 1_320, 1_204))[0].word == NO_WRITES

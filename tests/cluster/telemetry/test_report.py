@@ -26,7 +26,7 @@ def test_unmeasured_values_are_none() -> None:
         assert document[name] is None
     assert document["gossip"]["convergence_ms"] is None
     assert document["clean_exit"] is False
-    assert Reporter().unjudged == "no client operation succeeded"
+    assert Reporter().inconclusive_reason == "no client operation succeeded"
 
 
 def test_report_has_the_documented_fields() -> None:
@@ -211,7 +211,7 @@ def test_largest_loss_is_reported() -> None:
 def test_incompletely_checked_run_gives_a_reason(events: list[e.Event], why: str) -> None:
     reporter = _reporter(*events)
     assert not reporter.violated
-    assert reporter.unjudged == why
+    assert reporter.inconclusive_reason == why
 
 
 # ---- unexpected exits ------------------------------------------------------------------------------------------------

@@ -8,7 +8,7 @@ from cluster.core.types import NodeId
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.roster import leader_of, roster_of
+from cluster.telemetry.roster import build_roster, leader_of
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.cluster.telemetry.happened import fault, opened, process, role, state, up
 
@@ -56,7 +56,7 @@ def test_leader_is_derived_from_events(events: list[e.Event], leader: NodeId | N
 
 def test_roster_tracks_processes_faults_and_partitions() -> None:
     plan = FaultPlan(1, (LinkFault("n1", "n2", cut=True, lease=3), LinkFault("n2", "n1", loss=1.0, lease=4)))
-    roster = roster_of(
+    roster = build_roster(
         _view(
             process("n2", "down", 5),
             process("n3", "paused", 6),
@@ -77,5 +77,5 @@ def test_roster_tracks_processes_faults_and_partitions() -> None:
 
 
 def test_roster_is_empty_before_the_lab_opens() -> None:
-    roster = roster_of(EMPTY)
+    roster = build_roster(EMPTY)
     assert (roster.nodes, roster.voters, roster.leader) == ((), (), None)

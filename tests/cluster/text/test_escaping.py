@@ -13,7 +13,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
-from cluster.check.formats.edn import edn_text, only_value_in_text
+from cluster.check.formats.edn import edn_text, parse_single_value
 from cluster.runtime.standard_streams import EscapingText
 from cluster.text.escaping import (
     escape_controls,
@@ -25,7 +25,7 @@ from cluster.text.escaping import (
     markdown_code,
     quote_path,
 )
-from cluster.text.plaintext import seen
+from cluster.text.plaintext import mask_controls
 
 FRAGMENTS = [
     *"\x00\x07\t\n\r\x1b\x7f\x85\x9b\u061c\u200f\u2028\u202e\u2066\uffff\\`*_[]()<>&|~$#@!%;:.-+=\"' a1é",
@@ -66,13 +66,13 @@ def test_exactly_the_control_characters_are_escaped():
     controls = controls_in(everything)
     assert set(everything) - set(escape_controls(everything)) == controls - {"\n", "\t"}
     assert set(everything) - set(escape_line(everything)) == controls
-    assert set(everything) - set(seen(everything)) == controls
+    assert set(everything) - set(mask_controls(everything)) == controls
 
 
 @given(HOSTILE_TEXT)
 def test_json_and_edn_keep_their_value(text):
     assert json.loads(escape_controls(json.dumps({text: text}, ensure_ascii=False, indent=1))) == {text: text}
-    assert only_value_in_text(escape_controls(edn_text(text))) == text
+    assert parse_single_value(escape_controls(edn_text(text))) == text
 
 
 @given(HOSTILE_TEXT)

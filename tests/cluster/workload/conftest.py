@@ -7,19 +7,19 @@ from collections.abc import AsyncIterator
 import pytest
 
 from cluster.workload.connection import Connection
-from tests.cluster.workload.shop import SECRET, Shop
+from tests.cluster.workload.shop import SECRET, FakeNode
 
 
 @pytest.fixture
-async def shop() -> AsyncIterator[Shop]:
-    shop = Shop()
+async def shop() -> AsyncIterator[FakeNode]:
+    shop = FakeNode()
     await shop.open()
     yield shop
     shop.close()
 
 
 @pytest.fixture
-async def client(shop: Shop) -> AsyncIterator[Connection]:
+async def client(shop: FakeNode) -> AsyncIterator[Connection]:
     client = Connection("c1", shop.port, SECRET)
     yield client
     client.close()

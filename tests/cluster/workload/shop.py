@@ -6,21 +6,21 @@ import asyncio
 
 from cluster.core.kv.ops import Reply
 from cluster.node.client_port import ClientPort
-from cluster.node.complaints import Complaints
+from cluster.node.complaints import WarningLog
 from cluster.node.inbox import Inbox
 from cluster.node.listener import ConnectionRegistry, Identity, InboundConnection
 
 SECRET = b"a secret of this run"
 
 
-class Shop:
+class FakeNode:
     """One node's port."""
 
     def __init__(self) -> None:
         self.arrived = asyncio.Event()
         self.inbox = Inbox(self.arrived.set)
         self.clients = ClientPort(self.inbox)
-        self.complaints = Complaints(lambda text: None, lambda: 0)
+        self.complaints = WarningLog(lambda text: None, lambda: 0)
         self.door = ConnectionRegistry(
             Identity("n1", 1, {"n1": 0}, SECRET), {"client": self.clients.open}, self.complaints
         )
@@ -45,7 +45,7 @@ class Shop:
         return taken
 
     def answer(self, token: int, reply: Reply, more: bool = False) -> None:
-        self.clients.answer(token, reply, more)
+        self.clients.reply(token, reply, more)
         self.clients.flush()
 
     def close(self) -> None:

@@ -11,13 +11,13 @@ from cluster.core.kv.ops import Cas, Get, InSession, Opened, OpenSession, Operat
 from cluster.core.types import KEY_BYTES_MAX, SECOND, Micros
 from cluster.telemetry.control import (
     NOT_SWAPPED,
+    AckedCountResult,
     ControlMessage,
     CountAcked,
-    Counted,
     History,
     HistoryLine,
-    RanOnce,
     RunOnce,
+    RunOnceResult,
     SetRate,
     WorkloadSpec,
 )
@@ -25,12 +25,12 @@ from cluster.workload import client as client_module
 from cluster.workload import kv_client as kv_module
 from cluster.workload.client import Client
 from cluster.workload.kv_client import KeyValueClient
-from cluster.workload.link import Link
+from cluster.workload.link import SupervisorLink
 from cluster.workload.operation_chooser import ChosenOperation
-from cluster.workload.route import Route
+from cluster.workload.route import Router
 
 
-class PretendLink:
+class FakeLink:
     """A fake supervisor connection that records messages and controls draining."""
 
     def __init__(self) -> None:
@@ -41,7 +41,7 @@ class PretendLink:
     def send(self, message: ControlMessage) -> None:
         self.sent.append(message)
 
-    async def settled(self) -> None:
+    async def drain(self) -> None:
         await self.settling.wait()
 
     @property
@@ -49,7 +49,7 @@ class PretendLink:
         return [line for message in self.sent if isinstance(message, History) for line in message.lines]
 
 
-class PretendRoute:
+class FakeRouter:
     """A fake router that returns scripted replies."""
 
     target = "n1"
@@ -58,21 +58,21 @@ class PretendRoute:
         self.replies = list(replies)
         self.asked: list[Operation] = []
 
-    async def ask(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, str]:
+    async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, str]:
         self.asked.append(operation)
         if isinstance(operation, OpenSession):
             return Reply("ok", body=Opened(7)), "n2"
         return (self.replies.pop(0) if len(self.replies) > 1 else self.replies[0]), "n2"
 
 
-class PretendWriter:
+class FakeWriter:
     """Sends writes directly, without sessions and retries, which have their own tests."""
 
-    def __init__(self, route: PretendRoute) -> None:
+    def __init__(self, route: FakeRouter) -> None:
         self._route = route
 
     async def write(self, operation: Operation) -> tuple[Reply, str]:
-        return await self._route.ask(operation, 0)
+        return await self._route.request(operation, 0)
 
 
 class Bench:
@@ -85,11 +85,11 @@ class Bench:
         self.tasks: list[asyncio.Task[Any]] = []
         group = cast(asyncio.TaskGroup, self)
         self.client = Client(spec, group)
-        self.link, self.route = PretendLink(), PretendRoute(*replies)
-        self.client._link = cast(Link, self.link)
-        self.client._route = self.client._operator_route = cast(Route, self.route)
-        self.client._kv = cast(KeyValueClient, PretendWriter(self.route))
-        self.client._operator_client._route = cast(Route, self.route)
+        self.link, self.route = FakeLink(), FakeRouter(*replies)
+        self.client._link = cast(SupervisorLink, self.link)
+        self.client._route = self.client._operator_route = cast(Router, self.route)
+        self.client._kv = cast(KeyValueClient, FakeWriter(self.route))
+        self.client._operator_client._route = cast(Router, self.route)
 
     def create_task(self, work: Any) -> asyncio.Task[Any]:
         task = asyncio.get_running_loop().create_task(work)
@@ -102,7 +102,7 @@ class Bench:
         return self.link.lines
 
     async def answered(self, order: Any) -> ControlMessage:
-        self.client.obey(order)
+        self.client.handle_message(order)
         await asyncio.gather(*self.tasks)
         return self.link.sent[-1]
 
@@ -210,7 +210,7 @@ async def test_loss_check_scans_the_clients_own_slots() -> None:
     bench = Bench(Reply("ok", items=((key, "4"),)))
     bench.client._acknowledged.acknowledge(key, 5)
     answer = await bench.answered(CountAcked(9))
-    assert isinstance(answer, Counted)
+    assert isinstance(answer, AckedCountResult)
     assert (answer.request, answer.acked, answer.lost, answer.complete) == (9, 1, 1, True)
     assert len(answer.examples) == 1
     (scan,) = bench.route.asked
@@ -222,14 +222,14 @@ async def test_loss_check_reports_an_unreadable_cluster(monkeypatch: pytest.Monk
     monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
     bench = Bench(UNKNOWN)
     bench.client._acknowledged.acknowledge("slot", 5)
-    assert await bench.answered(CountAcked(9)) == Counted(9, 1, 0, (), complete=False)
+    assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 1, 0, (), complete=False)
     assert len(bench.route.asked) == client_module._COUNT_TRIES
 
 
 async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(client_module, "_COUNT_PAUSE_S", 0.0)
     bench = Bench(REFUSED, REFUSED, Reply("ok"))
-    assert await bench.answered(CountAcked(9)) == Counted(9, 0, 0, (), complete=True)
+    assert await bench.answered(CountAcked(9)) == AckedCountResult(9, 0, 0, (), complete=True)
 
 
 @pytest.mark.parametrize(
@@ -255,7 +255,7 @@ async def test_loss_check_retries_during_an_election(monkeypatch: pytest.MonkeyP
 )
 async def test_operator_request_is_executed(order: RunOnce, reply: Reply, outcome: str, text: str) -> None:
     bench = Bench(reply)
-    assert await bench.answered(order) == RanOnce(1, outcome, text, reply.value)
+    assert await bench.answered(order) == RunOnceResult(1, outcome, text, reply.value)
     assert bench.link.lines == []  # it is not part of the checked history
 
 
@@ -265,7 +265,7 @@ async def test_operator_request_is_retried_until_it_completes(verb: str, monkeyp
     monkeypatch.setattr(kv_module, "_PAUSE_US", 0)
     bench = Bench(*[Reply("fail", error="no connection")] * 30, UNKNOWN, REFUSED, Reply("ok", value="v", revision=7))
     answer = await bench.answered(RunOnce(1, verb, "k", "v", "linearizable", 60 * SECOND))
-    assert isinstance(answer, RanOnce)
+    assert isinstance(answer, RunOnceResult)
     assert answer.outcome == "ok"
     asked = [operation for operation in bench.route.asked if not isinstance(operation, OpenSession)]
     assert asked == [InSession(7, 1, 1, Put("k", "v")) if verb == "put" else Get("k")] * 33
@@ -274,11 +274,11 @@ async def test_operator_request_is_retried_until_it_completes(verb: str, monkeyp
 async def test_oversized_key_is_never_sent() -> None:
     bench = Bench(Reply("ok"))
     answer = await bench.answered(RunOnce(1, "put", "k" * (KEY_BYTES_MAX + 1), "v", ""))
-    assert answer == RanOnce(1, "fail", f"key exceeds {KEY_BYTES_MAX} bytes")
+    assert answer == RunOnceResult(1, "fail", f"key exceeds {KEY_BYTES_MAX} bytes")
     assert bench.route.asked == []
 
 
 async def test_supervisor_sets_the_rate() -> None:
     bench = Bench(Reply("ok"))
-    bench.client.obey(SetRate(12.5))
+    bench.client.handle_message(SetRate(12.5))
     assert bench.client._pace.rate == 12.5

@@ -13,11 +13,11 @@ from cluster.core.types import MS, SECOND
 from cluster.net import wire
 from cluster.node import client_port
 from cluster.workload.connection import Connection
-from tests.cluster.node.lab import soon
-from tests.cluster.workload.shop import SECRET, Shop
+from tests.cluster.node.lab import poll_until
+from tests.cluster.workload.shop import SECRET, FakeNode
 
 
-async def test_pipelined_requests_get_their_own_responses(shop: Shop, client: Connection) -> None:
+async def test_pipelined_requests_get_their_own_responses(shop: FakeNode, client: Connection) -> None:
     asked = [asyncio.create_task(client.request(Put("k", str(n)), 10 * SECOND)) for n in range(20)]
     for token, operation in reversed(await shop.requests(20)):
         assert isinstance(operation, Put)
@@ -25,18 +25,18 @@ async def test_pipelined_requests_get_their_own_responses(shop: Shop, client: Co
     assert [(await each).value for each in asked] == [str(n) for n in range(20)]
 
 
-async def test_refused_connection_is_a_failure(shop: Shop) -> None:
+async def test_refused_connection_is_a_failure(shop: FakeNode) -> None:
     shop.close()
     reply = await Connection("c1", shop.port, SECRET).request(Get("k"), SECOND)
     assert reply.outcome == "fail"
 
 
-async def test_rejected_secret_is_a_failure(shop: Shop) -> None:
+async def test_rejected_secret_is_a_failure(shop: FakeNode) -> None:
     reply = await Connection("c1", shop.port, b"wrong").request(Get("k"), 10 * SECOND)
     assert reply.outcome == "fail"
 
 
-async def test_timeout_is_unknown(shop: Shop, client: Connection) -> None:
+async def test_timeout_is_unknown(shop: FakeNode, client: Connection) -> None:
     reply = await client.request(Put("k", "v"), 50 * MS)
     assert (reply.outcome, reply.error) == ("unknown", "timeout")
     # The late response is discarded, and the connection stays usable.
@@ -48,22 +48,22 @@ async def test_timeout_is_unknown(shop: Shop, client: Connection) -> None:
     assert (await asked).value == "fresh"
 
 
-async def test_connection_lost_after_sending_is_unknown(shop: Shop, client: Connection) -> None:
+async def test_connection_lost_after_sending_is_unknown(shop: FakeNode, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Put("k", "v"), 10 * SECOND))
     await shop.requests(1)
-    shop.door.hang_up()
+    shop.door.abort_all()
     reply = await asked
     assert (reply.outcome, reply.error) == ("unknown", "connection lost")
 
 
-async def test_reconnects_after_a_lost_connection(shop: Shop, client: Connection) -> None:
+async def test_reconnects_after_a_lost_connection(shop: FakeNode, client: Connection) -> None:
     for _ in range(2):
         asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
         ((token, _),) = await shop.requests(1)
         shop.answer(token, Reply("ok"))
         assert (await asked).outcome == "ok"
-        shop.door.hang_up()
-        await soon(lambda: not client.connected)
+        shop.door.abort_all()
+        await poll_until(lambda: not client.connected)
 
 
 async def test_handshake_timeout_is_a_failure() -> None:
@@ -95,7 +95,7 @@ async def silent_server(greet: Callable[[asyncio.StreamReader, asyncio.StreamWri
     server.close()
 
 
-async def test_cancelled_request_leaves_no_state(shop: Shop, client: Connection) -> None:
+async def test_cancelled_request_leaves_no_state(shop: FakeNode, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     await shop.requests(1)
     asked.cancel()
@@ -109,7 +109,7 @@ async def test_cancelled_request_leaves_no_state(shop: Shop, client: Connection)
 
 
 async def test_too_many_requests_in_flight_are_rejected(
-    shop: Shop, client: Connection, monkeypatch: pytest.MonkeyPatch
+    shop: FakeNode, client: Connection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(client_port, "INFLIGHT_MAX", 3)
     asked = [asyncio.create_task(client.request(Get("k"), 10 * SECOND)) for _ in range(5)]
@@ -123,23 +123,23 @@ async def test_too_many_requests_in_flight_are_rejected(
     assert outcomes == ["fail", "fail", "ok", "ok", "ok"]
 
 
-async def test_oversized_response_is_a_failure(shop: Shop, client: Connection) -> None:
+async def test_oversized_response_is_a_failure(shop: FakeNode, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((token, _),) = await shop.requests(1)
     shop.answer(token, Reply("ok", items=(("k", "v" * 5_000_000),)))
     assert (await asked).outcome == "fail"
 
 
-async def test_responses_to_a_disconnected_client_are_dropped(shop: Shop, client: Connection) -> None:
+async def test_responses_to_a_disconnected_client_are_dropped(shop: FakeNode, client: Connection) -> None:
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((token, _),) = await shop.requests(1)
     client.close()
     await asked
-    await soon(lambda: not shop.clients._open)
+    await poll_until(lambda: not shop.clients._open)
     shop.answer(token, Reply("ok"))
 
 
-async def test_client_that_sends_replies_is_disconnected(shop: Shop) -> None:
+async def test_client_that_sends_replies_is_disconnected(shop: FakeNode) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", shop.port)
     header = await reader.readexactly(4)
     greeting = wire.HANDSHAKE.decode_body(await reader.readexactly(int.from_bytes(header, "big")))

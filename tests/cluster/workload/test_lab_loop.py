@@ -7,13 +7,13 @@ from collections.abc import Coroutine
 
 import pytest
 
-from cluster.clock.lab_clock import PARTS, LabClockSetter
+from cluster.clock.lab_clock import REAL_TIME_SPEED, LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import MS, SECOND
 from cluster.workload import lab_loop
 
 
-def lived_us(clock: LabClockSetter, life: Coroutine[object, object, None]) -> int:
+def lived_us(clock: LabClockWriter, life: Coroutine[object, object, None]) -> int:
     """Return the elapsed time on the machine's clock."""
     began_us = now_us()
     with asyncio.Runner(loop_factory=lambda: lab_loop.LabLoop(clock)) as runner:
@@ -27,21 +27,21 @@ async def nobody_answers() -> None:
 
 
 def test_timeout_lasts_four_times_as_long_at_quarter_speed() -> None:
-    clock = LabClockSetter()
-    clock.run(PARTS // 4, now_us())
+    clock = LabClockWriter()
+    clock.set_speed(REAL_TIME_SPEED // 4, now_us())
     assert 200 * MS <= lived_us(clock, nobody_answers()) < 2 * SECOND
 
 
 def test_timeout_does_not_expire_during_a_freeze(monkeypatch: pytest.MonkeyPatch) -> None:
-    clock, stood_us = LabClockSetter(), 0
+    clock, stood_us = LabClockWriter(), 0
     monkeypatch.setattr(lab_loop, "now_us", lambda: now_us() + stood_us)
 
     def stand() -> None:
         """Simulate a freeze as a stopped process sees it: the machine's clock jumps."""
         nonlocal stood_us
-        clock.run(0, lab_loop.now_us())
+        clock.set_speed(0, lab_loop.now_us())
         stood_us += 14 * SECOND
-        clock.run(PARTS, lab_loop.now_us())
+        clock.set_speed(REAL_TIME_SPEED, lab_loop.now_us())
 
     async def life() -> None:
         loop = asyncio.get_running_loop()

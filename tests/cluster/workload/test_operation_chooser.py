@@ -16,24 +16,24 @@ from cluster.workload.operation_chooser import (
     HOT_KEYS,
     OPERATIONS_PER_KEY,
     SLOTS,
-    Chooser,
     ChosenOperation,
+    OperationChooser,
     key_generation,
 )
 
 NOW = 1_000_000 * SECOND
 
 
-def _chooser(client: str = "c1", incarnation: int = 0, secret: bytes = b"run", seed: int = 1) -> Chooser:
-    return Chooser(client, incarnation, secret, 4, random.Random(seed))
+def _chooser(client: str = "c1", incarnation: int = 0, secret: bytes = b"run", seed: int = 1) -> OperationChooser:
+    return OperationChooser(client, incarnation, secret, 4, random.Random(seed))
 
 
-def _many(chooser: Chooser, count: int = 3_000) -> list[ChosenOperation]:
+def _many(chooser: OperationChooser, count: int = 3_000) -> list[ChosenOperation]:
     chosen: list[ChosenOperation] = []
     for number in range(count):
         one = chooser.next(NOW, 10.0)
         if isinstance(one.operation, Get):
-            chooser.saw(one.operation.key, f"seen{number}")
+            chooser.record_read(one.operation.key, f"seen{number}")
         chosen.append(one)
     return chosen
 
@@ -70,7 +70,7 @@ def test_cas_expects_the_last_value_read() -> None:
         operation = chooser.next(NOW, 10.0).operation
         if isinstance(operation, Get):
             seen[operation.key] = f"v{number}"
-            chooser.saw(operation.key, f"v{number}")
+            chooser.record_read(operation.key, f"v{number}")
         elif isinstance(operation, Cas):
             assert operation.expect == seen[operation.key]
 
@@ -81,7 +81,7 @@ def test_cas_never_expects_an_absent_key() -> None:
         operation = chooser.next(NOW, 10.0).operation
         assert not isinstance(operation, Cas)
         if isinstance(operation, Get):
-            chooser.saw(operation.key, None)
+            chooser.record_read(operation.key, None)
 
 
 def test_slots_have_one_writer_and_increasing_numbers() -> None:
@@ -112,7 +112,7 @@ def test_slots_are_unique_across_clients_restarts_and_labs() -> None:
 def test_read_cache_is_bounded() -> None:
     chooser = _chooser()
     for number in range(10_000):
-        chooser.saw(f"k{number}", "v")
+        chooser.record_read(f"k{number}", "v")
     assert len(chooser._last_read_values) == 4 * HOT_KEYS
 
 

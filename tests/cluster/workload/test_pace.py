@@ -7,7 +7,7 @@ from itertools import pairwise
 
 import pytest
 
-from cluster.workload.pace import CATCH_UP_TURNS, Pace
+from cluster.workload.pace import CATCH_UP_OPERATIONS, Pace
 
 
 def _waits(pace: Pace, *times_s: float) -> list[float | None]:
@@ -33,8 +33,8 @@ def test_catch_up_after_a_stall_is_bounded() -> None:
     pace = Pace(10.0)
     pace._due = 100.0
     waits = [wait for wait in _waits(pace, *[160.0] * 10) if wait is not None]
-    assert sum(wait <= 0 for wait in waits) == CATCH_UP_TURNS + 1
-    assert waits[CATCH_UP_TURNS + 1 :] == [round(0.1 * n, 6) for n in range(1, 10 - CATCH_UP_TURNS)]
+    assert sum(wait <= 0 for wait in waits) == CATCH_UP_OPERATIONS + 1
+    assert waits[CATCH_UP_OPERATIONS + 1 :] == [round(0.1 * n, 6) for n in range(1, 10 - CATCH_UP_OPERATIONS)]
 
 
 def test_nothing_is_due_at_rate_zero() -> None:
@@ -43,7 +43,7 @@ def test_nothing_is_due_at_rate_zero() -> None:
 
 async def test_waiter_at_rate_zero_wakes_on_a_new_rate() -> None:
     pace = Pace(0.0)
-    waiting = asyncio.create_task(pace.turn())
+    waiting = asyncio.create_task(pace.wait())
     await asyncio.sleep(0)
     assert not waiting.done()
     pace.set(1_000_000.0)
@@ -54,7 +54,7 @@ async def test_waiter_at_rate_zero_wakes_on_a_new_rate() -> None:
 async def test_rate_change_shortens_or_suspends_a_wait() -> None:
     pace = Pace(0.000_1)
     pace._due = asyncio.get_running_loop().time()
-    waiting = asyncio.create_task(pace.turn())  # in ten thousand seconds
+    waiting = asyncio.create_task(pace.wait())  # in ten thousand seconds
     await asyncio.sleep(0)
     pace.set(0.0)
     await asyncio.sleep(0)

@@ -10,14 +10,14 @@ import pytest
 from cluster.core.kv.ops import Get, Operation, Put, Reply
 from cluster.core.types import SECOND, Micros
 from cluster.workload.connection import Connection
-from cluster.workload.route import Route
+from cluster.workload.route import Router
 
 NODES = ("n1", "n2", "n3")
 OK = Reply("ok", value="v")
 DEAD = Reply("fail", error="no connection")
 
 
-class PretendConnection:
+class FakeConnection:
     """A fake connection that returns scripted replies."""
 
     def __init__(self, node: str, replies: list[Reply], log: list[tuple[str, Operation, Micros]]) -> None:
@@ -34,13 +34,13 @@ class PretendConnection:
         self.closed = True
 
 
-class Town:
+class RouterHarness:
     """A router over three nodes with scripted replies."""
 
     def __init__(self, target: str = "n1", **replies: list[Reply]) -> None:
         self.log: list[tuple[str, Operation, Micros]] = []
-        self.route = Route("c1", dict.fromkeys(NODES, 1), NODES, b"secret", random.Random(5))
-        self.nodes = {node: PretendConnection(node, replies.get(node, []), self.log) for node in NODES}
+        self.route = Router("c1", dict.fromkeys(NODES, 1), NODES, b"secret", random.Random(5))
+        self.nodes = {node: FakeConnection(node, replies.get(node, []), self.log) for node in NODES}
         self.route._connections = cast(dict[str, Connection], self.nodes)
         self.route.target = target
 
@@ -54,30 +54,30 @@ def _elsewhere(leader: str | None) -> Reply:
 
 
 async def test_responding_node_is_reused() -> None:
-    town = Town("n2", n2=[OK, OK])
-    assert await town.route.ask(Get("k"), SECOND) == (OK, "n2")
-    await town.route.ask(Put("k", "v"), SECOND)
+    town = RouterHarness("n2", n2=[OK, OK])
+    assert await town.route.request(Get("k"), SECOND) == (OK, "n2")
+    await town.route.request(Put("k", "v"), SECOND)
     assert town.asked == ["n2", "n2"]
 
 
 async def test_redirect_to_the_leader_is_followed() -> None:
-    town = Town("n1", n1=[_elsewhere("n3")], n3=[OK, OK])
-    assert await town.route.ask(Put("k", "v"), SECOND) == (OK, "n3")
-    await town.route.ask(Get("k"), SECOND)
+    town = RouterHarness("n1", n1=[_elsewhere("n3")], n3=[OK, OK])
+    assert await town.route.request(Put("k", "v"), SECOND) == (OK, "n3")
+    await town.route.request(Get("k"), SECOND)
     assert town.asked == ["n1", "n3", "n3"]
 
 
 async def test_redirect_loop_is_bounded() -> None:
-    town = Town("n1", n1=[_elsewhere("n2")] * 9, n2=[_elsewhere("n1")] * 9)
-    reply, node = await town.route.ask(Put("k", "v"), SECOND)
+    town = RouterHarness("n1", n1=[_elsewhere("n2")] * 9, n2=[_elsewhere("n1")] * 9)
+    reply, node = await town.route.request(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("fail", "n2")
     assert town.asked == ["n1", "n2", "n1", "n2"]
 
 
 async def test_unknown_outcome_is_not_retried_and_changes_the_node() -> None:
     """This holds even if the reply names a leader."""
-    town = Town("n1", n1=[Reply("unknown", error="timeout", leader="n2")])
-    reply, node = await town.route.ask(Put("k", "v"), SECOND)
+    town = RouterHarness("n1", n1=[Reply("unknown", error="timeout", leader="n2")])
+    reply, node = await town.route.request(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("unknown", "n1")
     assert town.asked == ["n1"]
     assert town.route.target in ("n2", "n3")
@@ -86,68 +86,68 @@ async def test_unknown_outcome_is_not_retried_and_changes_the_node() -> None:
 @pytest.mark.parametrize("leader", [None, "n1", "n9"])
 async def test_rejection_without_a_usable_redirect_ends_the_attempt(leader: str | None) -> None:
     """The rejection names no leader, the node itself, or a non-voter."""
-    town = Town("n1", n1=[_elsewhere(leader)])
-    reply, node = await town.route.ask(Put("k", "v"), SECOND)
+    town = RouterHarness("n1", n1=[_elsewhere(leader)])
+    reply, node = await town.route.request(Put("k", "v"), SECOND)
     assert (reply.outcome, node) == ("fail", "n1")
     assert town.asked == ["n1"]
     assert town.route.target in ("n2", "n3")
 
 
 async def test_single_voter_is_reused() -> None:
-    route = Route("c1", {"n1": 1}, ("n1",), b"secret", random.Random(1))
+    route = Router("c1", {"n1": 1}, ("n1",), b"secret", random.Random(1))
     log: list[tuple[str, Operation, Micros]] = []
-    route._connections = cast(dict[str, Connection], {"n1": PretendConnection("n1", [_elsewhere(None), OK], log)})
-    await route.ask(Get("k"), SECOND)
-    assert await route.ask(Get("k"), SECOND) == (OK, "n1")
+    route._connections = cast(dict[str, Connection], {"n1": FakeConnection("n1", [_elsewhere(None), OK], log)})
+    await route.request(Get("k"), SECOND)
+    assert await route.request(Get("k"), SECOND) == (OK, "n1")
 
 
 async def test_request_gets_a_minimum_timeout() -> None:
-    town = Town("n1", n1=[OK])
-    await town.route.ask(Get("k"), 0)
+    town = RouterHarness("n1", n1=[OK])
+    await town.route.request(Get("k"), 0)
     assert town.log[0][2] == 20_000
 
 
 def test_close_closes_every_connection() -> None:
-    town = Town()
+    town = RouterHarness()
     town.route.close()
     assert all(node.closed for node in town.nodes.values())
 
 
 async def test_redirect_to_an_added_node_is_followed() -> None:
-    town = Town(n1=[_elsewhere("n4")])
-    town.route.meet({"n4": 4})
-    town.nodes["n4"] = PretendConnection("n4", [OK], town.log)
+    town = RouterHarness(n1=[_elsewhere("n4")])
+    town.route.update_members({"n4": 4})
+    town.nodes["n4"] = FakeConnection("n4", [OK], town.log)
     town.route._connections = cast(dict[str, Connection], town.nodes)
-    assert await town.route.ask(Get("k"), SECOND) == (OK, "n4")
+    assert await town.route.request(Get("k"), SECOND) == (OK, "n4")
     assert town.asked == ["n1", "n4"]
 
 
 async def test_unresponsive_nodes_are_tried_last() -> None:
-    town = Town("n1", n1=[DEAD, OK], n2=[DEAD, OK], n3=[DEAD, OK])
+    town = RouterHarness("n1", n1=[DEAD, OK], n2=[DEAD, OK], n3=[DEAD, OK])
     for _ in range(3):
-        await town.route.ask(Get("k"), SECOND)
+        await town.route.request(Get("k"), SECOND)
     assert sorted(town.asked) == ["n1", "n2", "n3"]
-    assert await town.route.ask(Get("k"), SECOND) == (OK, town.route.target)
+    assert await town.route.request(Get("k"), SECOND) == (OK, town.route.target)
 
 
 async def test_non_voters_are_asked_when_no_voter_responds() -> None:
     """All the voters that this client knows have been replaced."""
-    town = Town("n1", n1=[DEAD] * 9, n2=[DEAD] * 9, n3=[DEAD] * 9)
+    town = RouterHarness("n1", n1=[DEAD] * 9, n2=[DEAD] * 9, n3=[DEAD] * 9)
     for node, replies in (("n4", [_elsewhere("n5")]), ("n5", [OK, OK])):
-        town.route.meet({node: 4})
-        town.nodes[node] = PretendConnection(node, replies, town.log)
+        town.route.update_members({node: 4})
+        town.nodes[node] = FakeConnection(node, replies, town.log)
     town.route._connections = cast(dict[str, Connection], town.nodes)
     for _ in range(3):
-        await town.route.ask(Get("k"), SECOND)
-    assert await town.route.ask(Get("k"), SECOND) == (OK, "n5")
+        await town.route.request(Get("k"), SECOND)
+    assert await town.route.request(Get("k"), SECOND) == (OK, "n5")
     assert len(town.asked) <= 5
-    assert await town.route.ask(Get("k"), SECOND) == (OK, "n5")
+    assert await town.route.request(Get("k"), SECOND) == (OK, "n5")
 
 
 async def test_current_voters_are_tried_first() -> None:
-    town = Town("n1", n1=[DEAD])
-    town.route.meet({"n4": 4}, ("n4", "n9"))  # n9 has no known address
-    town.nodes["n4"] = PretendConnection("n4", [OK], town.log)
+    town = RouterHarness("n1", n1=[DEAD])
+    town.route.update_members({"n4": 4}, ("n4", "n9"))  # n9 has no known address
+    town.nodes["n4"] = FakeConnection("n4", [OK], town.log)
     town.route._connections = cast(dict[str, Connection], town.nodes)
-    await town.route.ask(Get("k"), SECOND)
-    assert await town.route.ask(Get("k"), SECOND) == (OK, "n4")
+    await town.route.request(Get("k"), SECOND)
+    assert await town.route.request(Get("k"), SECOND) == (OK, "n4")

@@ -12,14 +12,14 @@ from cluster.core.kv.watch import CREDIT
 from cluster.core.types import MS, SECOND
 from cluster.workload.connection import Connection
 from cluster.workload.stream import WatchStream
-from tests.cluster.workload.shop import Shop
+from tests.cluster.workload.shop import FakeNode
 
 
 def batch(*values: str) -> Reply:
     return Reply("ok", revision=9, body=Changes(tuple(KeyValue("k", value, 1, 9, 1) for value in values)))
 
 
-async def watched(shop: Shop, client: Connection) -> tuple[WatchStream, int]:
+async def watched(shop: FakeNode, client: Connection) -> tuple[WatchStream, int]:
     """Return an established watch and the node's token for it."""
     stream = await client.watch(Watch("k"), 10 * SECOND)
     ((token, operation),) = await shop.requests(1)
@@ -36,7 +36,7 @@ async def ended(stream: WatchStream) -> Reply:
     return stream.end
 
 
-async def test_batches_arrive_in_order_and_are_acked_on_the_next_read(shop: Shop, client: Connection) -> None:
+async def test_batches_arrive_in_order_and_are_acked_on_the_next_read(shop: FakeNode, client: Connection) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, batch("1", "2"), more=True)
     shop.answer(token, batch("3"), more=True)
@@ -48,7 +48,7 @@ async def test_batches_arrive_in_order_and_are_acked_on_the_next_read(shop: Shop
     assert (about, type(operation)) == (token, Acknowledge)
 
 
-async def test_other_requests_proceed_during_a_watch(shop: Shop, client: Connection) -> None:
+async def test_other_requests_proceed_during_a_watch(shop: FakeNode, client: Connection) -> None:
     stream, token = await watched(shop, client)
     asked = asyncio.create_task(client.request(Get("k"), 10 * SECOND))
     ((other, _),) = await shop.requests(1)
@@ -58,7 +58,7 @@ async def test_other_requests_proceed_during_a_watch(shop: Shop, client: Connect
     assert (await anext(stream)).body == batch("1").body
 
 
-async def test_watch_ends_with_the_nodes_reason(shop: Shop, client: Connection) -> None:
+async def test_watch_ends_with_the_nodes_reason(shop: FakeNode, client: Connection) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, Reply("fail", error=SLOW_WATCHER))
     assert (await ended(stream)).error == SLOW_WATCHER
@@ -67,7 +67,7 @@ async def test_watch_ends_with_the_nodes_reason(shop: Shop, client: Connection) 
     assert len(shop.inbox) == 0
 
 
-async def test_close_sends_one_cancel_and_waits_for_the_end(shop: Shop, client: Connection) -> None:
+async def test_close_sends_one_cancel_and_waits_for_the_end(shop: FakeNode, client: Connection) -> None:
     stream, token = await watched(shop, client)
     stream.close()
     stream.close()
@@ -77,28 +77,30 @@ async def test_close_sends_one_cancel_and_waits_for_the_end(shop: Shop, client: 
     assert (await ended(stream)).outcome == "ok"
 
 
-async def test_lost_connection_ends_the_watch_as_unknown_after_buffered_batches(shop: Shop, client: Connection) -> None:
+async def test_lost_connection_ends_the_watch_as_unknown_after_buffered_batches(
+    shop: FakeNode, client: Connection
+) -> None:
     stream, token = await watched(shop, client)
     shop.answer(token, batch("1"), more=True)
     assert (await anext(stream)).body == batch("1").body
-    shop.door.hang_up()
+    shop.door.abort_all()
     assert (await ended(stream)).outcome == "unknown"
 
 
-async def test_watch_without_a_connection_ends_immediately(shop: Shop) -> None:
+async def test_watch_without_a_connection_ends_immediately(shop: FakeNode) -> None:
     shop.close()
     stream = await Connection("c1", shop.port, b"any").watch(Watch("k"), 50 * MS)
     assert (await ended(stream)).outcome == "unknown"
 
 
-async def test_node_drops_the_watches_of_a_disconnected_client(shop: Shop, client: Connection) -> None:
+async def test_node_drops_the_watches_of_a_disconnected_client(shop: FakeNode, client: Connection) -> None:
     _, token = await watched(shop, client)
     client.close()
     ((about, operation),) = await shop.requests(1)
     assert (about, type(operation)) == (token, Unwatch)
 
 
-async def test_watch_keeps_its_request_id_until_it_ends(shop: Shop, client: Connection) -> None:
+async def test_watch_keeps_its_request_id_until_it_ends(shop: FakeNode, client: Connection) -> None:
     _, token = await watched(shop, client)
     (session,) = {id(session): session for session, _ in shop.clients._open.values()}.values()
     (request_id,) = session.watches
@@ -112,7 +114,7 @@ async def test_watch_keeps_its_request_id_until_it_ends(shop: Shop, client: Conn
     assert token in shop.clients._open
 
 
-async def test_messages_for_an_unknown_watch_are_ignored(shop: Shop, client: Connection) -> None:
+async def test_messages_for_an_unknown_watch_are_ignored(shop: FakeNode, client: Connection) -> None:
     stream, _ = await watched(shop, client)
     sent: list[Operation] = [Acknowledge(77), Unwatch(77)]
     assert client._node_connection is not None

@@ -6,10 +6,10 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.aggregation.hll_bad_merge.merger import MERGE, PUT
 from scenarios.aggregation.hll_bad_merge.shard import COUNT
-from scenarios.kit.sketch.hyperloglog import HyperLogLog, from_bytes, merged
+from scenarios.kit.sketch.hyperloglog import HyperLogLog, from_bytes, merge_sketches
 from tests.cluster.backends import servers
 
 pytestmark = pytest.mark.processes
@@ -26,8 +26,8 @@ def url(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 
 
 @pytest.fixture
-async def port(url: str) -> AsyncIterator[RedisPort]:
-    port = RedisPort(url)
+async def port(url: str) -> AsyncIterator[RedisClient]:
+    port = RedisClient(url)
     yield port
     await port.close()
 
@@ -39,29 +39,29 @@ def sketch(users: list[str], precision: int = 14, seed: int = 0) -> HyperLogLog:
     return found
 
 
-async def by_redis(port: RedisPort, *sketches: HyperLogLog) -> str | list[int | str]:
+async def by_redis(port: RedisClient, *sketches: HyperLogLog) -> str | list[int | str]:
     keys = [f"faultline:{number}" for number in range(len(sketches) + 1)]
     for key, one in zip(keys[1:], sketches, strict=True):
         await port.script(PUT, (key,), one.to_bytes().hex())
     return await port.script(MERGE, tuple(keys))
 
 
-async def test_redis_counts_and_merges_our_sketches_identically(port: RedisPort) -> None:
+async def test_redis_counts_and_merges_our_sketches_identically(port: RedisClient) -> None:
     parts = [sketch(USERS[:8_000]), sketch(USERS[4_000:])]
     count, digits = await by_redis(port, *parts)
-    total = merged(parts)
+    total = merge_sketches(parts)
     assert from_bytes(bytes.fromhex(digits)).registers == total.registers
     assert abs(count - total.estimate) <= 1  # floating-point rounding
     assert abs((await by_redis(port, parts[0]))[0] - parts[0].estimate) <= 1
 
 
-async def test_redis_merges_different_seeds_but_rejects_different_sizes(port: RedisPort) -> None:
+async def test_redis_merges_different_seeds_but_rejects_different_sizes(port: RedisClient) -> None:
     count, _ = await by_redis(port, sketch(USERS, seed=1), sketch(USERS, seed=2))
     assert count > 1.9 * len(USERS)
     assert "not a valid HyperLogLog" in await by_redis(port, sketch(USERS), sketch(USERS, precision=13))
 
 
-async def test_sketch_built_by_redis_can_be_decoded(port: RedisPort) -> None:
+async def test_sketch_built_by_redis_can_be_decoded(port: RedisClient) -> None:
     for number in BOTH:
         for at in range(0, 8_000, 500):
             await port.script(
@@ -72,7 +72,7 @@ async def test_sketch_built_by_redis_can_be_decoded(port: RedisPort) -> None:
     assert abs(from_bytes(bytes.fromhex(digits)).estimate - count) <= 1
 
 
-async def test_all_redis_keys_expire(port: RedisPort) -> None:
+async def test_all_redis_keys_expire(port: RedisClient) -> None:
     await by_redis(port, sketch(USERS[:10]), sketch(USERS[10:20]))
     await port.script(COUNT, ("faultline:own",), *USERS[:10])
     keys = await port.keys("faultline:")

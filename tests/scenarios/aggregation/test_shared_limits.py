@@ -8,11 +8,11 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.backends.redis.client import RedisPort
-from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralLog
-from scenarios.aggregation.rate_limit_bypass.leased import Leased
-from scenarios.aggregation.rate_limit_bypass.shared import Failing, SharedCounts, Silent
-from scenarios.aggregation.rate_limit_bypass.synced import Synced
+from cluster.backends.redis.client import RedisClient
+from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.leased import LeasedLimiter
+from scenarios.aggregation.rate_limit_bypass.shared import CountersUnavailable, FailModeLimiter, SharedCounts
+from scenarios.aggregation.rate_limit_bypass.synced import SyncedLimiter
 from scenarios.kit.limiter import Limit, Limiter
 
 pytestmark = pytest.mark.processes
@@ -32,13 +32,13 @@ def central(
 
 KINDS: dict[str, Callable[[SharedCounts], Limiter]] = {
     "count": central,
-    "log": lambda counts: CentralLog(counts, LIMIT),
-    "leased": lambda counts: Leased(counts, LIMIT, 15),
+    "log": lambda counts: CentralSlidingLog(counts, LIMIT),
+    "leased": lambda counts: LeasedLimiter(counts, LIMIT, 15),
 }
 
 
 @pytest.mark.parametrize("kind", list(KINDS))
-async def test_five_gateways_together_admit_exactly_the_limit(port: RedisPort, kind: str) -> None:
+async def test_five_gateways_together_admit_exactly_the_limit(port: RedisClient, kind: str) -> None:
     gateways = [KINDS[kind](SharedCounts(port, "run:", 20_000.0)) for _ in range(5)]
 
     async def lane(gateway: Limiter) -> int:
@@ -49,8 +49,8 @@ async def test_five_gateways_together_admit_exactly_the_limit(port: RedisPort, k
     assert 0 < await port.left_ms("run:rl:ann") <= LIMIT.period_ms
 
 
-async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: RedisPort) -> None:
-    first, second = (Leased(SharedCounts(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
+async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: RedisClient) -> None:
+    first, second = (LeasedLimiter(SharedCounts(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
     assert all([await first.admit("ann", 0.0) for _ in range(10)])
     assert await port.get("run:rl:ann") == "60"
     # The remaining quota, not the requested lease size.
@@ -63,8 +63,8 @@ async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: 
     assert await port.get("run:rl:ann") == "60"  # the previous window's budget has expired
 
 
-async def test_periodic_sync_exceeds_the_limit(port: RedisPort) -> None:
-    gateways = [Synced(SharedCounts(port, "run:", 20_000.0), LIMIT) for _ in range(5)]
+async def test_periodic_sync_exceeds_the_limit(port: RedisClient) -> None:
+    gateways = [SyncedLimiter(SharedCounts(port, "run:", 20_000.0), LIMIT) for _ in range(5)]
     let_through = 0
     for _ in range(10):
         for gateway in gateways:
@@ -75,7 +75,7 @@ async def test_periodic_sync_exceeds_the_limit(port: RedisPort) -> None:
     assert await port.get("run:rl:ann") == "150"
 
 
-async def test_only_the_atomic_script_sets_the_ttl_with_the_first_increment(port: RedisPort) -> None:
+async def test_only_the_atomic_script_sets_the_ttl_with_the_first_increment(port: RedisClient) -> None:
     left = list[int]()
 
     async def look() -> None:
@@ -98,9 +98,9 @@ async def test_unresponsive_redis_costs_only_one_timeout(fails_open: bool) -> No
             asked.extend(keys)
             await asyncio.get_running_loop().create_future()
 
-    counts = SharedCounts(cast(RedisPort, Deaf()), "run:", 50.0)
-    limiter = Failing(central(counts), lambda: fails_open)
+    counts = SharedCounts(cast(RedisClient, Deaf()), "run:", 50.0)
+    limiter = FailModeLimiter(central(counts), lambda: fails_open)
     assert [await limiter.admit("ann", 0.0) for _ in range(50)] == [fails_open] * 50
     assert len(asked) < 50
-    with pytest.raises(Silent):
+    with pytest.raises(CountersUnavailable):
         await counts.script("", "ann")

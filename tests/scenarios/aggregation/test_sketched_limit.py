@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.aggregation.cms_collateral.edge import LIMIT, level
+from scenarios.aggregation.cms_collateral.edge import LIMIT, heat_level
 from scenarios.aggregation.cms_collateral.play import workload
-from scenarios.aggregation.cms_collateral.sketched import Settings, SketchedWindows
+from scenarios.aggregation.cms_collateral.sketched import Settings, SketchLimiter
 from scenarios.kit.limiter import Limit
 from scenarios.kit.sketch.count_min import CountMin, Shape
 
@@ -18,27 +18,27 @@ def contract(user: str) -> int | None:
     return 5 if user == "partner" else None
 
 
-async def passed(limiter: SketchedWindows, user: str, count: int, now_ms: float = 1.0) -> int:
+async def passed(limiter: SketchLimiter, user: str, count: int, now_ms: float = 1.0) -> int:
     return sum([await limiter.admit(user, now_ms) for _ in range(count)])
 
 
 async def test_colliding_client_is_rejected_for_another_clients_requests() -> None:
-    narrow = SketchedWindows(Limit(3, 100.0), contract, lambda: ONE_CELL)
+    narrow = SketchLimiter(Limit(3, 100.0), contract, lambda: ONE_CELL)
     assert await passed(narrow, "partner", 4) == 4
     assert await passed(narrow, "visitor", 1) == 0
-    wide = SketchedWindows(Limit(3, 100.0), contract, lambda: WIDE)
+    wide = SketchLimiter(Limit(3, 100.0), contract, lambda: WIDE)
     assert await passed(wide, "partner", 9) == 5
     assert await passed(wide, "visitor", 9) == 3
 
 
 async def test_exactly_counted_partner_stays_out_of_the_sketch() -> None:
-    exact = SketchedWindows(Limit(3, 100.0), contract, lambda: msgspec.structs.replace(ONE_CELL, exact=True))
+    exact = SketchLimiter(Limit(3, 100.0), contract, lambda: msgspec.structs.replace(ONE_CELL, exact=True))
     assert await passed(exact, "partner", 9) == 5
     assert await passed(exact, "visitor", 9) == 3
 
 
 async def test_a_window_begins_with_the_first_request_and_ends_for_all() -> None:
-    limiter = SketchedWindows(Limit(3, 100.0), contract, lambda: ONE_CELL)
+    limiter = SketchLimiter(Limit(3, 100.0), contract, lambda: ONE_CELL)
     assert await passed(limiter, "ann", 3, 50.0) == 3
     assert await passed(limiter, "bob", 1, 149.0) == 0
     assert await passed(limiter, "bob", 4, 150.0) == 3
@@ -46,7 +46,7 @@ async def test_a_window_begins_with_the_first_request_and_ends_for_all() -> None
 
 async def test_resizing_resets_the_sketch_but_not_the_window() -> None:
     settings = [ONE_CELL]
-    limiter = SketchedWindows(Limit(3, 100.0), contract, lambda: settings[-1])
+    limiter = SketchLimiter(Limit(3, 100.0), contract, lambda: settings[-1])
     await passed(limiter, "ann", 9, 50.0)
     settings.append(WIDE)
     assert await passed(limiter, "bob", 3, 140.0) == 3
@@ -56,7 +56,7 @@ async def test_resizing_resets_the_sketch_but_not_the_window() -> None:
 
 
 def test_heat_levels_distinguish_zero_and_over_limit() -> None:
-    assert [level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == [
+    assert [heat_level(count) for count in (0, 1, LIMIT // 2, LIMIT, LIMIT + 1, 10 * LIMIT)] == [
         "0",
         "1",
         "4",

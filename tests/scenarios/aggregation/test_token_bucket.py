@@ -6,12 +6,12 @@ import hypothesis
 import hypothesis.strategies as st
 import pytest
 
-from cluster.backends.redis.client import RedisPort
-from scenarios.aggregation.token_bucket_burst.bucket import Bucket, Size, TokenBuckets
-from scenarios.aggregation.token_bucket_burst.fraud import Checks
+from cluster.backends.redis.client import RedisClient
+from scenarios.aggregation.token_bucket_burst.bucket import Bucket, BucketConfig, TokenBuckets
+from scenarios.aggregation.token_bucket_burst.fraud import CheckQueue
 from scenarios.aggregation.token_bucket_burst.redis_bucket import RedisBuckets
 
-SIZE = Size(capacity=5.0, token_ms=10.0)
+SIZE = BucketConfig(capacity=5.0, token_ms=10.0)
 TIMES = st.lists(st.integers(0, 400), max_size=80).map(sorted)
 
 
@@ -24,7 +24,7 @@ async def test_idle_time_refills_up_to_capacity() -> None:
     assert await buckets.level("bob", 6_010.0) == 0
 
 
-@hypothesis.given(TIMES)
+@hypothesis.handle_line(TIMES)
 async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) -> None:
     buckets = TokenBuckets(lambda: SIZE)
     passed = [at for at in times if await buckets.admit("ann", float(at))]
@@ -33,7 +33,7 @@ async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) ->
             assert last + 1 - first <= SIZE.capacity + (end - begin) / SIZE.token_ms + 1e-6
 
 
-@hypothesis.given(st.lists(st.integers(-500, 500), max_size=30))
+@hypothesis.handle_line(st.lists(st.integers(-500, 500), max_size=30))
 def test_backward_clock_does_not_change_the_level(times: list[int]) -> None:
     bucket = Bucket(2.0, 0.0)
     for at in times:
@@ -44,7 +44,7 @@ def test_backward_clock_does_not_change_the_level(times: list[int]) -> None:
 
 
 async def test_reduced_capacity_applies_immediately() -> None:
-    size = [Size(100.0, 10.0)]
+    size = [BucketConfig(100.0, 10.0)]
     buckets = TokenBuckets(lambda: size[0])
     await buckets.admit("ann", 0.0)
     assert await buckets.level("ann", 2_000.0) == 100
@@ -53,7 +53,7 @@ async def test_reduced_capacity_applies_immediately() -> None:
 
 
 @pytest.mark.processes
-async def test_redis_buckets_match_in_memory_buckets(port: RedisPort) -> None:
+async def test_redis_buckets_match_in_memory_buckets(port: RedisClient) -> None:
     here, there = TokenBuckets(lambda: SIZE), RedisBuckets(port, "run:", lambda: SIZE, lambda: False)
     for at in (0.0, 4.0, 10.5, 11.0, 30.0, 29.0, 31.0, 31.0, 31.0, 90.0, *[100.0] * 6, 104.0, 110.25):
         assert await there.admit("ann", at) is await here.admit("ann", at), at
@@ -62,14 +62,14 @@ async def test_redis_buckets_match_in_memory_buckets(port: RedisPort) -> None:
 
 
 @pytest.mark.processes
-async def test_redis_clock_ignores_the_callers_timestamp(port: RedisPort) -> None:
-    buckets = RedisBuckets(port, "run:", lambda: Size(5.0, 3_600_000.0), lambda: True)
+async def test_redis_clock_ignores_the_callers_timestamp(port: RedisClient) -> None:
+    buckets = RedisBuckets(port, "run:", lambda: BucketConfig(5.0, 3_600_000.0), lambda: True)
     assert [await buckets.admit("ann", at) for at in (0.0, 1e12, 1e15)] == [False] * 3
 
 
 def test_checks_run_sequentially_and_full_queue_drops() -> None:
-    checks = Checks(room=3, check_s=1.0, now_s=0.0)
-    assert [checks.take(f"r{number}", 10.0) for number in range(4)] == [True, True, True, False]
+    checks = CheckQueue(room=3, check_s=1.0, now_s=0.0)
+    assert [checks.enqueue(f"r{number}", 10.0) for number in range(4)] == [True, True, True, False]
     assert [checks.waiting(at) for at in (10.9, 11.0, 12.5, 13.0, 99.0)] == [3, 2, 1, 0, 0]
-    assert checks.take("r5", 99.5)
+    assert checks.enqueue("r5", 99.5)
     assert [checks.waiting(at) for at in (100.4, 100.5)] == [1, 0]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import read_card
+from scenarios.card.model import parse_spec
 from tests.scenarios.card.test_model import TEXT
 
 
@@ -39,7 +39,7 @@ def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) 
     head, mark, rest = TEXT.partition("[[drill.alert]]")
     assert old in rest
     with pytest.raises(UsageError) as error:
-        read_card(head + mark + rest.replace(old, new, 1), "incident.toml")
+        parse_spec(head + mark + rest.replace(old, new, 1), "incident.toml")
     file, line, what = str(error.value).split(":", 2)
     assert what.strip().startswith(f"drill.alert[0].{said}")
     assert (file, int(line) > head.count("\n")) == ("incident.toml", True)
@@ -51,4 +51,4 @@ def test_duplicate_alert_names_are_rejected() -> None:
     with pytest.raises(
         UsageError, match=r"drill\.alert\[1\]\.name: the name 'DuplicateCharges' is already used by drill\.alert\[0\]"
     ):
-        read_card(head + one + mark + rest, "incident.toml")
+        parse_spec(head + one + mark + rest, "incident.toml")

@@ -9,7 +9,7 @@ import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.aliases import standard_value
 from scenarios.card.faults import Verb
-from scenarios.card.model import read_card
+from scenarios.card.model import parse_spec
 from scenarios.records.outcome import fault_name
 
 SPEC = (Path(scenarios.__file__).parent / "aggregation" / "cms_collateral" / "incident.toml").read_text(
@@ -28,7 +28,7 @@ def test_released_key_names_give_the_same_spec():
     for standard, old in RELEASED_NAMES.items():
         assert standard in released
         released = released.replace(standard, old)
-    assert read_card(released, "spec") == read_card(SPEC, "spec")
+    assert parse_spec(released, "spec") == parse_spec(SPEC, "spec")
 
 
 @pytest.mark.parametrize(("key", "value"), [("fixed", '"no such value"'), ("fixed", "5"), ("fixes", "[5]")])
@@ -37,12 +37,12 @@ def test_error_names_the_key_and_line_that_the_file_uses(key, value):
     index = next(index for index, line in enumerate(lines) if line.startswith(f"{key} = "))
     lines[index] = f"{key} = {value}"
     with pytest.raises(UsageError, match=rf"^spec:{index + 1}: toggle\[\d\]\.{key}\b"):
-        read_card("\n".join(lines), "spec")
+        parse_spec("\n".join(lines), "spec")
 
 
 def test_both_names_in_one_table_are_rejected():
     with pytest.raises(UsageError, match="`fixed`"):
-        read_card(SPEC.replace("\nfixed = ", '\ncanonical = "x"\nfixed = ', 1), "spec")
+        parse_spec(SPEC.replace("\nfixed = ", '\ncanonical = "x"\nfixed = ', 1), "spec")
 
 
 def spec_with_fault(verb: str, fields: str = "", trigger: str = "begin") -> str:
@@ -68,9 +68,9 @@ says = "The link is faulty."
 @pytest.mark.parametrize("phase", ["fault", "after"])
 @pytest.mark.parametrize(("alias", "stored", "fields"), [("partition", "cut", ""), ("latency", "slow", "delay_ms = 5")])
 def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
-    spec = read_card(spec_with_fault(alias, fields, f"{phase}:{alias}"), "spec")
+    spec = parse_spec(spec_with_fault(alias, fields, f"{phase}:{alias}"), "spec")
     assert spec.fault[-1].do == stored
-    assert spec == read_card(spec_with_fault(stored, fields, f"{phase}:{stored}"), "spec")
+    assert spec == parse_spec(spec_with_fault(stored, fields, f"{phase}:{stored}"), "spec")
 
 
 @pytest.mark.parametrize(
@@ -84,13 +84,13 @@ def test_standard_fault_verbs_give_the_same_spec(alias, stored, fields, phase):
 )
 def test_errors_recommend_the_standard_verbs(verb, trigger, expected):
     with pytest.raises(UsageError, match=expected):
-        read_card(spec_with_fault(verb, trigger=trigger), "spec")
+        parse_spec(spec_with_fault(verb, trigger=trigger), "spec")
 
 
 @pytest.mark.parametrize("table", ["fault = 5", "fault = [5]", "fault = [{ do = [] }]", "demo = 5", "demo.say = [5]"])
 def test_malformed_tables_are_reported_by_validation(table):
     with pytest.raises(UsageError):
-        read_card(table, "spec")
+        parse_spec(table, "spec")
 
 
 def test_spec_errors_and_reports_use_the_same_verb_names():

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import read_card
-from scenarios.card.questions import questions
+from scenarios.card.model import parse_spec
+from scenarios.card.questions import build_questions
 from tests.scenarios.card.test_model import TEXT
 
 
@@ -48,23 +48,23 @@ def test_invalid_field_is_reported_with_its_line(old: str, new: str, said: str) 
     head, demo, rest = TEXT.partition("\n[demo]")
     assert rest.count(old) == 1
     with pytest.raises(UsageError) as error:
-        read_card(head + demo + rest.replace(old, new), "incident.toml")
+        parse_spec(head + demo + rest.replace(old, new), "incident.toml")
     file, line, what = str(error.value).split(":", 2)
     assert what.strip().startswith(said)
     assert (file, int(line) > head.count("\n")) == ("incident.toml", True)
 
 
 def test_demo_table_is_optional() -> None:
-    card = read_card(TEXT.partition("\n[demo]")[0], "incident.toml")
-    asked = questions(card)
+    card = parse_spec(TEXT.partition("\n[demo]")[0], "incident.toml")
+    asked = build_questions(card)
     assert (card.demo, asked.headline, asked.guesses) == (None, "", ())
-    assert questions(read_card(TEXT, "incident.toml")).causes == asked.causes
+    assert build_questions(parse_spec(TEXT, "incident.toml")).causes == asked.causes
 
 
 def test_answers_have_a_stable_shuffled_order() -> None:
-    card = read_card(TEXT, "incident.toml")
+    card = parse_spec(TEXT, "incident.toml")
     assert card.demo is not None
-    guesses = questions(card).guesses
+    guesses = build_questions(card).guesses
     assert [answer.text for answer in guesses if answer.right] == [card.demo.right]
     turned = replace(card, demo=replace(card.demo, wrong=card.demo.wrong[::-1]))
-    assert questions(turned).guesses == guesses
+    assert build_questions(turned).guesses == guesses

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.verdict.report import document_of_card
+from scenarios.verdict.report import spec_to_json
 from tests.scenarios.rewording import card_from, spec_of
 
 RIGHT = {"id": "pause", "text": "Process pause", "right": True}
@@ -19,7 +19,7 @@ def card_with(**drill):
 
 
 def test_json_of_a_spec_keeps_right_and_wrong():
-    drill = document_of_card(card_with(diagnosis=[WRONG, RIGHT]))["drill"]
+    drill = spec_to_json(card_with(diagnosis=[WRONG, RIGHT]))["drill"]
     assert (drill["right"], list(drill["wrong"])) == ("Process pause", ["Client retry (there are two workers)"])
 
 

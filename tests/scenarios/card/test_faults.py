@@ -9,7 +9,7 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.model import read_card
+from scenarios.card.model import parse_spec
 from scenarios.catalog import Entry, entries
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
@@ -30,7 +30,7 @@ AT_LINE = 'target = "w1"\non = "failpoint:a@w1"\nms = 1\n'
 
 
 def read(text: str) -> None:
-    read_card(f"{BEFORE}{LINKS}{text}\n{AFTER}", "f")
+    parse_spec(f"{BEFORE}{LINKS}{text}\n{AFTER}", "f")
 
 
 @pytest.mark.parametrize(
@@ -158,7 +158,7 @@ def test_invalid_link_error_names_the_key_and_expected_value(link: str, said: st
 
 def test_process_cannot_have_a_proxys_name() -> None:
     with pytest.raises(UsageError, match=r"proc\[0\]\.name: the name 'x1' is reserved"):
-        read_card(f"{BEFORE}{LINKS}{AFTER}".replace('name = "fraud"', 'name = "x1"'), "f")
+        parse_spec(f"{BEFORE}{LINKS}{AFTER}".replace('name = "fraud"', 'name = "x1"'), "f")
 
 
 @pytest.mark.parametrize(

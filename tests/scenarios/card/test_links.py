@@ -7,13 +7,13 @@ import pytest
 from cluster.faults.plan import LinkFault
 from scenarios.card.links import (
     ActiveLinkFault,
-    AnswerFault,
     Link,
+    LinkRule,
     Pair,
-    Rule,
+    ResponseFault,
     Sides,
-    pairs_of,
-    proxied,
+    crossing_pairs,
+    plan_proxies,
     proxies_between_members,
     read_one_way_link,
     read_sides,
@@ -54,7 +54,7 @@ def test_arrow_selects_one_direction_of_a_link(target: str, way: Pair | None) ->
 def across(target: str) -> set[Pair]:
     sides = read_sides(target)
     assert sides is not None
-    return set(pairs_of(sides, lambda word: ROLES.get(word, (word,))))
+    return set(crossing_pairs(sides, lambda word: ROLES.get(word, (word,))))
 
 
 def test_partition_is_bidirectional_and_an_arrow_is_one_way() -> None:
@@ -83,18 +83,18 @@ def test_rules_compose_in_any_order() -> None:
 
 
 def test_response_faults_accumulate_and_resets_persist() -> None:
-    eaten, held = AnswerFault(0, "payment", ("p-1",), 1), AnswerFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
+    eaten, held = ResponseFault(0, "payment", ("p-1",), 1), ResponseFault(1, "payment", ("p-2",), 1, hold_ms=5.0)
     steps = [
         ActiveLinkFault(i, "drop_response", frozenset({AB}), answers=answers) for i, answers in enumerate((eaten, held))
     ]
-    assert rules_by_link(steps, {AB: 2})[AB] == Rule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
+    assert rules_by_link(steps, {AB: 2})[AB] == LinkRule(LinkFault("a", "b", lease=2), (eaten, held), resets=2)
     assert rules_by_link([standing(0, "reset")], {AB: 1})[AB].refused
     assert not rules_by_link([], {AB: 1})[AB].refused
 
 
 def test_each_server_of_a_group_gets_a_proxy() -> None:
     links = (Link("w1", "payd"), Link("w1", "kv"))
-    assert [(one.name, one.src, one.dst) for one in proxied(links, GROUPS)] == [
+    assert [(one.name, one.src, one.dst) for one in plan_proxies(links, GROUPS)] == [
         ("x1", "w1", "payd"),
         ("x2", "w1", "kv1"),
         ("x3", "w1", "kv2"),
@@ -110,5 +110,5 @@ def test_each_members_proxy_covers_its_links_to_all_peers() -> None:
 
 
 def test_link_to_one_server_gets_one_proxy() -> None:
-    (one,) = proxied([Link("w1", "kv3")], GROUPS)
+    (one,) = plan_proxies([Link("w1", "kv3")], GROUPS)
     assert (one.dst, one.backend, one.rank) == ("kv3", "kv", 2)

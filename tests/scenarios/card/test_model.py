@@ -11,11 +11,11 @@ import pytest
 import scenarios
 from cluster.core.errors import UsageError
 from scenarios.card.backends import needed_backends
-from scenarios.card.model import card_for_toggles, choose, read_card, with_hot_toggle, without_faults
-from scenarios.card.parts import length_ms
+from scenarios.card.model import parse_spec, resolve_settings, spec_for_settings, with_live_setting, without_faults
+from scenarios.card.parts import duration_ms
 from scenarios.card.processes import Proc, arguments
 from scenarios.catalog import load
-from scenarios.verdict.matrix import changes, name_of_run
+from scenarios.verdict.matrix import name_of_run, plan_runs
 
 FILE = Path(scenarios.__file__).parent / "election" / "stale_lock_holder" / "incident.toml"
 TEXT = FILE.read_text(encoding="utf-8")
@@ -118,7 +118,7 @@ TEXT = FILE.read_text(encoding="utf-8")
 def test_invalid_field_error_names_file_key_and_expected_value(old: str, new: str, said: str) -> None:
     assert old in TEXT
     with pytest.raises(UsageError) as caught:
-        read_card(TEXT.replace(old, new, 1), "here/incident.toml")
+        parse_spec(TEXT.replace(old, new, 1), "here/incident.toml")
     first = str(caught.value).splitlines()[0]
     assert re.match(r"here/incident\.toml:\d+: ", first)
     assert said in first
@@ -137,7 +137,7 @@ def test_invalid_field_error_names_file_key_and_expected_value(old: str, new: st
 )
 def test_error_has_the_line_of_the_key_or_its_table(old: str, new: str, key: str) -> None:
     with pytest.raises(UsageError) as caught:
-        read_card(TEXT.replace(old, new, 1), "f")
+        parse_spec(TEXT.replace(old, new, 1), "f")
     line = int(str(caught.value).split(":")[1])
     spoilt = TEXT[: TEXT.index(old)].count("\n") + 1
     assert str(caught.value).startswith(f"f:{line}: {key}")
@@ -160,14 +160,14 @@ def test_error_has_the_line_of_the_key_or_its_table(old: str, new: str, key: str
 )
 def test_lookalike_character_is_named(old: str, new: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        read_card(TEXT.replace(old, new, 1), "f")
+        parse_spec(TEXT.replace(old, new, 1), "f")
     assert str(caught.value).startswith(f"f:{TEXT[: TEXT.index(old)].count(chr(10)) + 1}: ")
     assert str(caught.value).endswith(said)
 
 
 def test_all_errors_of_a_file_are_reported_together() -> None:
     with pytest.raises(UsageError) as caught:
-        read_card(TEXT.replace("nth = 10", "nth = 0").replace('fixed = "on"', 'fixed = "yes"', 1), "f")
+        parse_spec(TEXT.replace("nth = 10", "nth = 0").replace('fixed = "on"', 'fixed = "yes"', 1), "f")
     assert len(str(caught.value).splitlines()) == 2
 
 
@@ -182,50 +182,50 @@ def test_all_errors_of_a_file_are_reported_together() -> None:
 )
 def test_invalid_setting_is_rejected_in_one_line(setting: str, said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        choose(load("stale-lock-holder").card, "broken", [setting])
+        resolve_settings(load("stale-lock-holder").card, "broken", [setting])
     assert said in str(caught.value)
     assert len(str(caught.value).splitlines()) == 1
 
 
 @pytest.mark.parametrize("setting", ["fencing=on", "Fencing=ON", "fencing = yes", " FENCING=true"])
 def test_setting_accepts_alternative_spellings(setting: str) -> None:
-    assert choose(load("stale-lock-holder").card, "broken", [setting])["fencing"] == "on"
+    assert resolve_settings(load("stale-lock-holder").card, "broken", [setting])["fencing"] == "on"
 
 
 def test_only_hot_settings_can_be_changed_during_a_run() -> None:
     card = load("stale-lock-holder").card
-    before = choose(card, "broken", [])
-    assert with_hot_toggle(card, before, "fencing", "on") == {**before, "fencing": "on"}
+    before = resolve_settings(card, "broken", [])
+    assert with_live_setting(card, before, "fencing", "on") == {**before, "fencing": "on"}
     for name, value, said in (
         ("lock", "redlock5", "lock cannot be changed during a run; live settings: fencing"),
         ("fencing", "maybe", "expected one of off, on"),
         ("fenzing", "on", "has no setting 'fenzing'"),
     ):
         with pytest.raises(UsageError, match=said):
-            with_hot_toggle(card, before, name, value)
+            with_live_setting(card, before, name, value)
 
 
 def test_unavailable_value_is_rejected_with_a_reason() -> None:
     values = 'values = ["redis", "redlock5", "raft"]'
     assert values in TEXT
-    card = read_card(TEXT.replace(values, f'{values}\nrefused.paper = "it tears"'), "f")
+    card = parse_spec(TEXT.replace(values, f'{values}\nrefused.paper = "it tears"'), "f")
     with pytest.raises(UsageError, match="lock=paper is not supported: it tears"):
-        choose(card, "broken", ["lock=paper"])
+        resolve_settings(card, "broken", ["lock=paper"])
 
 
 def test_former_value_name_is_accepted() -> None:
     card = load("2pc-in-doubt").card
-    assert choose(card, "broken", ["protocol=2PC"])["protocol"] == "two-phase"
+    assert resolve_settings(card, "broken", ["protocol=2PC"])["protocol"] == "two-phase"
 
 
 def test_invalid_combination_is_rejected_with_a_reason() -> None:
     card = load("stale-lock-holder").card
     with pytest.raises(UsageError, match=re.escape(f"lock=redlock5 with fencing=on: {card.conflict[0].why}")):
-        choose(card, "canonical", ["lock=redlock5"])
+        resolve_settings(card, "canonical", ["lock=redlock5"])
 
 
 def test_setting_that_is_invalid_alone_has_a_reason() -> None:
-    found = {name_of_run(settings): why for settings, why in changes(load("lock-leak-crash").card).items()}
+    found = {name_of_run(settings): why for settings, why in plan_runs(load("lock-leak-crash").card).items()}
     assert [setting for setting, why in found.items() if why] == ["crash=midway"]
     assert any(found["crash=midway"].endswith(conflict.why) for conflict in load("lock-leak-crash").card.conflict)
     assert found["ttl=2s"] == ""
@@ -255,19 +255,23 @@ def test_a_store_finds_its_registry(old: str, new: str, said: str) -> None:
     text = (FILE.parents[2] / "membership" / "seed_bootstrap" / "incident.toml").read_text(encoding="utf-8")
     assert text.count(old) == 1
     with pytest.raises(UsageError, match=re.escape(said)):
-        read_card(text.replace(old, new), "f")
+        parse_spec(text.replace(old, new), "f")
 
 
 def test_only_the_backends_that_are_used_are_needed() -> None:
-    card = read_card(TEXT, "f")
-    assert list(needed_backends(card.backend, choose(card, "broken", []))) == ["redis"]
-    assert list(needed_backends(card.backend, choose(card, "broken", ["lock=redlock5"]))) == ["redlock"]
+    card = parse_spec(TEXT, "f")
+    assert list(needed_backends(card.backend, resolve_settings(card, "broken", []))) == ["redis"]
+    assert list(needed_backends(card.backend, resolve_settings(card, "broken", ["lock=redlock5"]))) == ["redlock"]
 
 
 def test_only_processes_enabled_by_the_settings_are_included() -> None:
-    card = read_card(TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"'), "f")
-    assert [proc.name for proc in card_for_toggles(card, choose(card, "broken", [])).proc] == ["payd", "w1", "w2"]
-    assert [proc.name for proc in card_for_toggles(card, choose(card, "canonical", [])).proc] == [
+    card = parse_spec(TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"'), "f")
+    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "broken", [])).proc] == [
+        "payd",
+        "w1",
+        "w2",
+    ]
+    assert [proc.name for proc in spec_for_settings(card, resolve_settings(card, "canonical", [])).proc] == [
         "fraud",
         "payd",
         "w1",
@@ -276,20 +280,20 @@ def test_only_processes_enabled_by_the_settings_are_included() -> None:
 
 
 def test_arguments_and_pauses_follow_settings_and_scale() -> None:
-    card = read_card(TEXT, "f")
-    toggles = choose(card, "broken", ["ttl_ms=500"])
+    card = parse_spec(TEXT, "f")
+    toggles = resolve_settings(card, "broken", ["ttl_ms=500"])
     given = arguments(card.proc[2], toggles, [{"id": "order-1"}], scale=2.0)
     assert given["ttl_ms"] == 1_000.0
     assert given["poll_ms"] == 200.0
     assert given["orders"] == [{"id": "order-1"}]
     assert given["watchdog"] == "off"
-    assert length_ms(card.fault[0].ms, toggles, scale=2.0) == 2_500.0
+    assert duration_ms(card.fault[0].ms, toggles, scale=2.0) == 2_500.0
 
 
 def test_baseline_has_no_faults_and_uses_baseline_arguments() -> None:
     card = without_faults(load("bloom-skips-urls").card)
     assert next(proc for proc in card.proc if proc.name == "filter").args["history"] == 0
-    assert without_faults(read_card(TEXT, "f")).fault == ()
+    assert without_faults(parse_spec(TEXT, "f")).fault == ()
 
 
 MANY = """
@@ -312,7 +316,7 @@ name = "payd"
 
 
 def test_replicated_process_and_rolling_fault_are_expanded() -> None:
-    card = read_card(TEXT.replace('[[proc]]\nname = "payd"', MANY.strip()), "f")
+    card = parse_spec(TEXT.replace('[[proc]]\nname = "payd"', MANY.strip()), "f")
     many = [proc for proc in card.proc if proc.name in ("n1", "n2", "n3")]
     assert [(proc.app, proc.args, proc.count) for proc in many] == [("kit.payd", {"check_ms": 300}, 0)] * 3
     killed = [(fault.target, fault.nth, fault.on) for fault in card.fault if fault.do == "kill"]
@@ -328,7 +332,7 @@ def test_rolling_fault_requires_several_processes(old: str, new: str) -> None:
     with pytest.raises(
         UsageError, match=r"fault\[0\]\.(in_turn: expected a target that is a \[\[proc\]\] with a `count`|target)"
     ):
-        read_card(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
+        parse_spec(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
 
 
 LINKS = """
@@ -353,10 +357,12 @@ def test_link_requires_both_ends_and_its_condition() -> None:
     text = TEXT.replace('name = "fraud"', 'name = "fraud"\nwhen = "fencing=on"', 1).replace(
         "[[fault]]", LINKS.strip(), 1
     )
-    card = read_card(text, "f")
+    card = parse_spec(text, "f")
 
     def links(*settings: str) -> list[tuple[str, str]]:
-        return [(link.src, link.dst) for link in card_for_toggles(card, choose(card, "broken", settings)).link]
+        return [
+            (link.src, link.dst) for link in spec_for_settings(card, resolve_settings(card, "broken", settings)).link
+        ]
 
     assert links() == [("w1", "payd")]
     assert links("lock=raft", "fencing=on") == [("w1", "payd"), ("w2", "payd"), ("w1", "fraud")]
@@ -364,7 +370,7 @@ def test_link_requires_both_ends_and_its_condition() -> None:
         UsageError,
         match=r"link\[1\]\.when: 'lock=rafts' is not a SETTING=VALUE of this spec \(did you mean 'lock=raft'",
     ):
-        read_card(text.replace('when = "lock=raft"\n\n[[link]]', 'when = "lock=rafts"\n\n[[link]]'), "f")
+        parse_spec(text.replace('when = "lock=raft"\n\n[[link]]', 'when = "lock=rafts"\n\n[[link]]'), "f")
 
 
 FIRST_KIT = """

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.card.model import Card
-from scenarios.card.questions import Answer, questions
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec
+from scenarios.card.questions import Answer, build_questions
+from scenarios.catalog import load, load_specs
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.scenario.slug)
-def test_each_question_has_one_right_answer_among_several(card: Card) -> None:
-    asked = questions(card)
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
+def test_each_question_has_one_right_answer_among_several(card: IncidentSpec) -> None:
+    asked = build_questions(card)
     for answers in (asked.causes, asked.remedies):
         assert [one.right for one in answers].count(True) == 1
         assert len(answers) >= 3
@@ -22,9 +22,9 @@ def test_no_answer_explains_why_it_is_wrong() -> None:
     card = load("stale-lock-holder").card
     wrong = next(diagnosis for diagnosis in card.drill.diagnosis if diagnosis.why_not)
     assert wrong.why_not not in wrong.text
-    assert Answer(wrong.text, right=False, why=wrong.why_not) in questions(card).causes
+    assert Answer(wrong.text, right=False, why=wrong.why_not) in build_questions(card).causes
 
 
 def test_position_of_the_right_answer_varies() -> None:
-    places = [[one.right for one in questions(card).causes].index(True) for card in cards()]
+    places = [[one.right for one in build_questions(card).causes].index(True) for card in load_specs()]
     assert len({*places}) == 4

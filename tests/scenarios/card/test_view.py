@@ -8,9 +8,9 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card, read_card
-from scenarios.card.view import Column, field, holds, meets_conditions, read_measure, read_source
-from scenarios.catalog import cards
+from scenarios.card.model import IncidentSpec, parse_spec
+from scenarios.card.view import Column, evaluate_test, field, meets_conditions, read_measure, read_source
+from scenarios.catalog import load_specs
 
 ROOT = Path(scenarios.__file__).parent
 TEXT = (ROOT / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")
@@ -62,7 +62,7 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
 def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None:
     assert old in TEXT
     with pytest.raises(UsageError) as caught:
-        read_card(TEXT.replace(old, new, 1), "f")
+        parse_spec(TEXT.replace(old, new, 1), "f")
     assert said in str(caught.value)
 
 
@@ -85,12 +85,12 @@ def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None
 def test_invalid_stage_and_place_errors_name_the_key(old: str, new: str, said: str) -> None:
     assert old in RACKS
     with pytest.raises(UsageError) as caught:
-        read_card(RACKS.replace(old, new, 1), "f")
+        parse_spec(RACKS.replace(old, new, 1), "f")
     assert said in str(caught.value)
 
 
 def test_every_implemented_incident_has_a_view() -> None:
-    assert [card.slug for card in cards() if not card.view.column and not card.view.counter] == []
+    assert [card.slug for card in load_specs() if not card.view.column and not card.view.counter] == []
 
 
 @pytest.mark.parametrize(
@@ -109,7 +109,7 @@ def test_every_implemented_incident_has_a_view() -> None:
     ],
 )
 def test_numbers_are_compared_as_numbers(test: str, value: object, expected: bool) -> None:
-    assert holds(test, value) is expected
+    assert evaluate_test(test, value) is expected
 
 
 def test_field_is_found_in_the_record_or_its_payload() -> None:
@@ -145,8 +145,8 @@ def test_source_matches_only_its_files() -> None:
 BOUNDS = {"published (actual: 60000)", "failed probes"}
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.scenario.slug)
-def test_total_with_an_expected_value_shows_it(card: Card) -> None:
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.scenario.slug)
+def test_total_with_an_expected_value_shows_it(card: IncidentSpec) -> None:
     """A first-time reader of "refunds 43 → 40" cannot know that 40 are expected."""
     totals = {counter.title: counter.bad.split() for counter in card.view.counter if counter.title not in BOUNDS}
     due = {

@@ -11,24 +11,24 @@ import sys
 from collections import Counter
 from pathlib import Path
 
-from scenarios.catalog import cards
-from tests.scenarios.chaos.cases import KINDS, Case, drawn
-from tests.scenarios.chaos.complaints import complaints
-from tests.scenarios.chaos.playing import struck
+from scenarios.catalog import load_specs
+from tests.scenarios.chaos.cases import KINDS, Case, sample_case
+from tests.scenarios.chaos.complaints import find_problems
+from tests.scenarios.chaos.playing import run_until_injected
 
 AT_ONCE = 2
 
 
 async def main(runs: Path, seeds: range, slugs: list[str]) -> int:
-    cases = [drawn(slug, seed) for seed in seeds for slug in slugs]
+    cases = [sample_case(slug, seed) for seed in seeds for slug in slugs]
     table: Counter[tuple[str, str]] = Counter()
     wrong: list[str] = []
     turn = asyncio.Semaphore(AT_ONCE)
 
     async def play(case: Case) -> None:
         async with turn:
-            ended = await struck(case, runs)
-        found = await asyncio.to_thread(complaints, ended)
+            ended = await run_until_injected(case, runs)
+        found = await asyncio.to_thread(find_problems, ended)
         outcome = ended.outcome
         table[ended.blow.partition(" ")[0] or "too late", outcome.verdict if outcome else "none"] += 1
         said = (
@@ -63,7 +63,7 @@ def _say(line: str) -> None:
 
 if __name__ == "__main__":
     first, _, last = sys.argv[2].partition("-")
-    everyone = [card.slug for card in cards()]
+    everyone = [card.slug for card in load_specs()]
     sys.exit(
         asyncio.run(
             main(Path(sys.argv[1]).resolve(), range(int(first), int(last or first) + 1), sys.argv[3:] or everyone)

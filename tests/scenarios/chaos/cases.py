@@ -13,9 +13,9 @@ import msgspec
 from scenarios.catalog import load
 
 # Operator commands, which the run knows about, and external signals, which it does not.
-BY_HAND = ("crash", "pause", "isolate")
-FROM_OUTSIDE = ("SIGKILL", "SIGSTOP")
-KINDS = (*BY_HAND, *FROM_OUTSIDE)
+OPERATOR_FAULTS = ("crash", "pause", "isolate")
+EXTERNAL_SIGNALS = ("SIGKILL", "SIGSTOP")
+KINDS = (*OPERATOR_FAULTS, *EXTERNAL_SIGNALS)
 _SHORTEST_MS, _LONGEST_MS = 200, 4_000
 _PERMANENT_ONE_IN = 4  # one crash in this many is not followed by a restart
 _DURING_SETUP_ONE_IN = 8  # one fault in this many is injected during setup
@@ -44,11 +44,11 @@ class Case(msgspec.Struct, frozen=True):
         return sorted(names, key=lambda name: Random(f"{self} {name}").random())
 
 
-def drawn(slug: str, seed: int) -> Case:
+def sample_case(slug: str, seed: int) -> Case:
     rng = Random(f"{slug} {seed}")
     kind = KINDS[(load(slug).card.scenario.n + seed) % len(KINDS)]
     # Squaring favours early times, because many runs end long before their maximum duration.
     at = -1.0 if rng.randrange(_DURING_SETUP_ONE_IN) == 0 else rng.random() ** 2
     ms = rng.randint(_SHORTEST_MS, _LONGEST_MS)
-    permanent = kind in FROM_OUTSIDE or (kind == "crash" and rng.randrange(_PERMANENT_ONE_IN) == 0)
+    permanent = kind in EXTERNAL_SIGNALS or (kind == "crash" and rng.randrange(_PERMANENT_ONE_IN) == 0)
     return Case(slug, seed, rng.choice(("broken", "canonical")), kind, at, 0 if permanent else ms)

@@ -14,18 +14,18 @@ from pathlib import Path
 from scenarios.records import KILLED, Records
 from scenarios.records.outcome import Outcome
 from scenarios.verdict.judging import raw_line, verify
-from tests.scenarios.chaos.playing import Ended
+from tests.scenarios.chaos.playing import ChaosResult
 
 # Text that indicates a bug in faultline.
 _INTERNAL_ERROR = re.compile(r"Traceback|\b(Assertion|Attribute|Index|Key|Name|Runtime|Type|Value)Error\b")
 _NO_LINE = ("cannot be read", "no such line")
 
 
-def complaints(ended: Ended) -> list[str]:
+def find_problems(ended: ChaosResult) -> list[str]:
     return [*_check_exit(ended), *([] if ended.outcome is None else _check_verdict(ended, ended.outcome))]
 
 
-def _check_exit(ended: Ended) -> Iterator[str]:
+def _check_exit(ended: ChaosResult) -> Iterator[str]:
     if ended.status is None:
         yield "the run did not end"
     elif ended.status != 0:
@@ -37,7 +37,7 @@ def _check_exit(ended: Ended) -> Iterator[str]:
     yield from (f"leaked {what}" for what in ended.left)
 
 
-def _check_verdict(ended: Ended, outcome: Outcome) -> Iterator[str]:
+def _check_verdict(ended: ChaosResult, outcome: Outcome) -> Iterator[str]:
     run_dir = Path(outcome.run_dir)
     yield from _check_evidence(outcome, run_dir)
     if _INTERNAL_ERROR.search(outcome.why):

@@ -26,11 +26,11 @@ from cluster.processes import launch
 from scenarios.catalog import load
 from scenarios.records.outcome import Outcome
 from scenarios.watch.fold import fold_all
-from scenarios.watch.messages import ASKS, NEWS, Ask, News, RecordLines
+from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RecordLines, RunUpdate
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
-from tests.cluster.supervisor.labs import SOON_S, Watched, children_of
-from tests.scenarios.chaos.cases import BY_HAND, FROM_OUTSIDE, Case
+from tests.cluster.supervisor.labs import SOON_S, ProcessWatcher, children_of
+from tests.scenarios.chaos.cases import EXTERNAL_SIGNALS, OPERATOR_FAULTS, Case
 from tests.scenarios.faultline_runs import ROOT
 
 ACCEPTED_WITHIN_S = 60.0
@@ -40,7 +40,7 @@ _READ_BYTES = 1 << 18
 _EARLIEST = 0.005
 
 
-class Ended(msgspec.Struct, frozen=True):
+class ChaosResult(msgspec.Struct, frozen=True):
     """The result of a chaos run.
 
     Attributes:
@@ -74,21 +74,21 @@ class RunClient:
             data = await self._reader.read(_READ_BYTES)
         except ConnectionError:
             return False
-        news = [NEWS.decode_body(body) for body in self._frames.feed(data)]
+        news = [RUN_UPDATES.decode_body(body) for body in self._frames.feed(data)]
         self.run = fold_all(self.run, filter(_concerns_processes, news))
         return bool(data)
 
     async def ask(self, text: str) -> bool:
         """Send an operator command and return whether it succeeded."""
         self._requests += 1
-        self._writer.write(ASKS.encode(Ask(self._requests, text)))
+        self._writer.write(RUN_COMMANDS.encode(CommandRequest(self._requests, text)))
         while self.run.answer is None or self.run.answer.request != self._requests:
             if not await self.receive():
                 return False
         return self.run.answer.ok
 
 
-def _concerns_processes(news: News) -> bool:
+def _concerns_processes(news: RunUpdate) -> bool:
     return not isinstance(news, RecordLines) or news.file in _FOLLOWED
 
 
@@ -103,16 +103,16 @@ async def attach(socket: str) -> AsyncIterator[RunClient]:
             await writer.wait_closed()
 
 
-async def struck(case: Case, runs: Path) -> Ended:
+async def run_until_injected(case: Case, runs: Path) -> ChaosResult:
     """Run the case. If the run ends before the fault is due, repeat it with an earlier time; such runs are short."""
-    ended = await played(case, runs)
+    ended = await run_case(case, runs)
     while not ended.blow and ended.outcome is not None and case.at > _EARLIEST:
         case = msgspec.structs.replace(case, at=case.at / 3)
-        ended = await played(case, runs)
+        ended = await run_case(case, runs)
     return ended
 
 
-async def played(case: Case, runs: Path, runner: str = "scenarios") -> Ended:
+async def run_case(case: Case, runs: Path, runner: str = "scenarios") -> ChaosResult:
     """Run the case once. `runner` is the module to execute as the runner."""
     with tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp") as folder:
         base = Path(folder)
@@ -135,7 +135,7 @@ async def played(case: Case, runs: Path, runner: str = "scenarios") -> Ended:
                 status = await asyncio.to_thread(process.wait)
         words = said.read_text(errors="replace")
         said.unlink()
-        return Ended(case, blow, victim, outcome, status, words, (*processes_left(base), *files_left(base)))
+        return ChaosResult(case, blow, victim, outcome, status, words, (*processes_left(base), *files_left(base)))
 
 
 @contextmanager
@@ -163,7 +163,7 @@ async def _request_run(process: subprocess.Popen[bytes], case: Case, runs: Path)
     assert process.stdin is not None
     process.stdin.write(REQUESTS.encode(RunRequest(case.slug, RunOptions(case.variant, seed=case.seed), str(runs))))
     process.stdin.flush()
-    reply = REPLIES.decode_body(await launch.answer(process, "the run did not start", ACCEPTED_WITHIN_S))
+    reply = REPLIES.decode_body(await launch.read_response(process, "the run did not start", ACCEPTED_WITHIN_S))
     assert isinstance(reply, Accepted), reply
     return reply
 
@@ -173,16 +173,16 @@ async def _inject_fault(case: Case, client: RunClient, runner: int, run_dir: Pat
     while not (_is_time(case, client.run) and (up := _candidate_victims(client.run, run_dir))):
         if not await client.receive() or client.run.phase == "ending":
             return "", ""
-    if case.kind in FROM_OUTSIDE:
+    if case.kind in EXTERNAL_SIGNALS:
         up |= {("zygote" if children_of(pid) else "cleaner"): pid for pid in children_of(runner)}
     order = case.victims(list(up))
-    if case.kind in FROM_OUTSIDE:
+    if case.kind in EXTERNAL_SIGNALS:
         for name in order:
             with suppress(ProcessLookupError):  # the process has just exited
                 os.kill(up[name], signal.Signals[case.kind])
                 return f"{case.kind} to {name}", name
     # Fall back to a pause, because in some incidents no process has links that can be partitioned.
-    for verb in dict.fromkeys((case.kind, "pause") if case.kind in BY_HAND else ()):
+    for verb in dict.fromkeys((case.kind, "pause") if case.kind in OPERATOR_FAULTS else ()):
         for name in order:
             asked = f"{verb} {name}" + (f" {case.ms}ms" if case.ms else "")
             if await client.ask(asked):
@@ -214,7 +214,7 @@ def processes_left(base: Path) -> list[str]:
         with suppress(OSError):
             if path.name.isdigit() and _is_from(path, base):
                 command = (path / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
-                with closing(Watched([int(path.name)])) as watched:
+                with closing(ProcessWatcher([int(path.name)])) as watched:
                     if watched.still_there(SOON_S):
                         left.append(f"process {command}")
                         os.kill(int(path.name), signal.SIGKILL)

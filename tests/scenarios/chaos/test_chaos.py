@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards
-from tests.scenarios.chaos.cases import Case, drawn
-from tests.scenarios.chaos.complaints import complaints
-from tests.scenarios.chaos.playing import played, struck
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load_specs
+from tests.scenarios.chaos.cases import Case, sample_case
+from tests.scenarios.chaos.complaints import find_problems
+from tests.scenarios.chaos.playing import run_case, run_until_injected
 from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
@@ -23,20 +23,20 @@ pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]
 SEED = 0
 KILLED = Case("stale-lock-holder", 51, "canonical", "SIGKILL", at=0.05, ms=0)
 
-each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in cards()])
+each_card = pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in load_specs()])
 
 
 @pytest.mark.slow
 @each_card
-def test_run_ends_cleanly_after_a_random_fault(card: Card, real_runs: RealRuns, tmp_path: Path) -> None:
+def test_run_ends_cleanly_after_a_random_fault(card: IncidentSpec, real_runs: RealRuns, tmp_path: Path) -> None:
     with real_runs.place(card.slug):
-        ended = asyncio.run(struck(drawn(card.slug, SEED), tmp_path))
-    assert complaints(ended) == [], ended
+        ended = asyncio.run(run_until_injected(sample_case(card.slug, SEED), tmp_path))
+    assert find_problems(ended) == [], ended
 
 
 async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path) -> None:
-    ended = await played(KILLED, tmp_path)
-    assert complaints(ended) == []
+    ended = await run_case(KILLED, tmp_path)
+    assert find_problems(ended) == []
     assert ended.outcome is not None
     assert (ended.victim, ended.outcome.why) == (
         "fraud",
@@ -44,7 +44,7 @@ async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path)
     )
     # The same run with a false verdict.
     hidden = replace(ended, outcome=replace(ended.outcome, verdict="PASS", why=""))
-    assert [line.partition(",")[0] for line in complaints(hidden)] == [
+    assert [line.partition(",")[0] for line in find_problems(hidden)] == [
         "PASS with unmet coverage {}",
         "the verdict is PASS ()",
         "fraud was killed",
@@ -53,14 +53,14 @@ async def test_externally_killed_process_is_named_in_the_verdict(tmp_path: Path)
 
 @pytest.mark.exhaustive
 async def test_leaked_process_file_and_traceback_are_detected(tmp_path: Path) -> None:
-    ended = await played(replace(KILLED, kind="pause", ms=300), tmp_path, "tests.scenarios.chaos.untidy")
+    ended = await run_case(replace(KILLED, kind="pause", ms=300), tmp_path, "tests.scenarios.chaos.untidy")
     assert ended.blow
-    found = complaints(ended)
+    found = find_problems(ended)
     assert found[0].startswith("the runner wrote to stderr: Traceback (most recent call last):")
     assert found[1:] == ["leaked process sleep 60", "leaked file forgotten"]
 
 
 def test_five_consecutive_seeds_cover_all_fault_kinds() -> None:
-    assert drawn("stale-lock-holder", 7) == drawn("stale-lock-holder", 7)
-    for card in cards():
-        assert len({drawn(card.slug, seed).kind for seed in range(5)}) == 5
+    assert sample_case("stale-lock-holder", 7) == sample_case("stale-lock-holder", 7)
+    for card in load_specs():
+        assert len({sample_case(card.slug, seed).kind for seed in range(5)}) == 5

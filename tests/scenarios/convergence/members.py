@@ -7,28 +7,28 @@ from collections import deque
 from collections.abc import Callable
 
 from cluster.core.types import MS
-from scenarios.convergence.gossip_storm.member import Member, Saved, Sends, Spread, spread_of
+from scenarios.convergence.gossip_storm.member import GossipConfig, Member, SavedState, Sends, build_gossip_config
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import Claim
 
 BROKEN = {"payload": "2", "fanout": "2", "boost": "off", "interval_ms": "100", "pull": "off"}
 CANONICAL = {**BROKEN, "payload": "delta", "boost": "on", "pull": "on"}
-Make = Callable[[str, tuple[str, ...], Saved, Spread, random.Random], Member]
+Make = Callable[[str, tuple[str, ...], SavedState, GossipConfig, random.Random], Member]
 
 
 class Members:
     """A cluster of `count` nodes whose maps initially agree. `make` can build nodes with an injected bug."""
 
     def __init__(self, count: int, toggles: dict[str, str], seed: int = 1, make: Make = Member) -> None:
-        self.names, self.spread, self.now = node_names(count), spread_of(toggles, 1.0), 0
+        self.names, self.spread, self.now = node_names(count), build_gossip_config(toggles, 1.0), 0
         self._dice, self._make = random.Random(seed), make
         self.sent = 0
-        saved = Saved(0, tuple(Claim(0, name) for name in self.names))
+        saved = SavedState(0, tuple(Claim(0, name) for name in self.names))
         self.nodes = {name: self._member(name, saved) for name in self.names}
         self.true = list(self.names)
         self._epoch = 0
 
-    def _member(self, name: str, saved: Saved) -> Member:
+    def _member(self, name: str, saved: SavedState) -> Member:
         return self._make(name, self.names, saved, self.spread, random.Random(self._dice.randrange(1 << 30)))
 
     def restart(self, name: str) -> None:
@@ -57,7 +57,7 @@ class Members:
         while waiting:
             sender, to, message = waiting.popleft()
             self.sent += 1
-            more, _ = self.nodes[to].heard(sender, message, self.now)
+            more, _ = self.nodes[to].receive(sender, message, self.now)
             waiting.extend((to, other, answer) for other, answer in more)
 
     @property

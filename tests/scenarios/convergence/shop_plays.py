@@ -32,8 +32,10 @@ def _plays(
     return st.lists(one.map(lambda drawn: Step(*drawn[0], *drawn[1:])), min_size=steps[0], max_size=steps[1])
 
 
-PLAYS = _plays(REPLICAS, ("add", "take", "give", "hear"), 4, (0, 20))
-DUETS = _plays(REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12))  # a small state space finds bugs quickly
+TRACES = _plays(REPLICAS, ("add", "take", "give", "hear"), 4, (0, 20))
+TWO_REPLICA_TRACES = _plays(
+    REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12)
+)  # a small state space finds bugs quickly
 
 
 def states(first: Any, play: list[Step]) -> Iterator[Any]:
@@ -69,7 +71,7 @@ def merged(found: list[Any]) -> Any:
     return whole
 
 
-def broken_laws(found: list[Any]) -> set[str]:
+def violated_properties(found: list[Any]) -> set[str]:
     """Return the merge properties that the trace's states violate."""
     laws = set()
     triples = list(zip(found, found[::-1], found[len(found) // 2 :] + found[: len(found) // 2], strict=True))

@@ -10,20 +10,28 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
-from tests.scenarios.convergence.shop_plays import DUETS, PLAYS, REPLICAS, Step, broken_laws, merged, states
+from tests.scenarios.convergence.shop_plays import (
+    REPLICAS,
+    TRACES,
+    TWO_REPLICA_TRACES,
+    Step,
+    merged,
+    states,
+    violated_properties,
+)
 
 # Skip shrinking: any counterexample will do, and shrinking takes a hundred times longer than finding one.
 FOUND = hypothesis.settings(database=None, derandomize=True, max_examples=5_000, phases=[hypothesis.Phase.generate])
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.given(play=PLAYS)
+@hypothesis.handle_line(play=TRACES)
 def test_merge_tolerates_reordering_and_duplicates(kind: Any, play: list[Step]) -> None:
-    assert broken_laws(list(states(kind(), play))) == set()
+    assert violated_properties(list(states(kind(), play))) == set()
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.given(play=PLAYS, dice=st.randoms(use_true_random=False))
+@hypothesis.handle_line(play=TRACES, dice=st.randoms(use_true_random=False))
 def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], dice: Any) -> None:
     found = list(states(kind(), play))
     again = [*found, *dice.choices(found, k=5)]
@@ -33,12 +41,12 @@ def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], d
     assert sum(merged(found).taken.values()) == taken
 
 
-@hypothesis.given(play=PLAYS)
+@hypothesis.handle_line(play=TRACES)
 def test_bounded_counter_never_goes_below_zero(play: list[Step]) -> None:
     assert not overdrawn(BoundedCounter(), play)
 
 
-@hypothesis.given(play=PLAYS)
+@hypothesis.handle_line(play=TRACES)
 def test_transfers_conserve_rights(play: list[Step]) -> None:
     whole = merged(list(states(BoundedCounter(), play)))
     assert sum(map(whole.rights_of, REPLICAS)) == whole.value
@@ -91,7 +99,9 @@ class LastWins(PnCounter, frozen=True):
 
 @pytest.mark.parametrize(("mistake", "law"), [(Adds, "idempotent"), (LastWins, "commutative")])
 def test_buggy_merge_violates_a_property(mistake: Any, law: str) -> None:
-    hypothesis.find(DUETS, lambda play: law in broken_laws(list(states(mistake(), play))), settings=FOUND)
+    hypothesis.find(
+        TWO_REPLICA_TRACES, lambda play: law in violated_properties(list(states(mistake(), play))), settings=FOUND
+    )
 
 
 class TakesWhatIsLeft(BoundedCounter, frozen=True):
@@ -126,4 +136,4 @@ class WritesForOthers(BoundedCounter, frozen=True):
 
 @pytest.mark.parametrize("mistake", [PnCounter, TakesWhatIsLeft, KeepsWhatItGives, WritesForOthers])
 def test_buggy_rights_accounting_violates_the_bound(mistake: Any) -> None:
-    hypothesis.find(DUETS, lambda play: overdrawn(mistake().add("ann", 1), play), settings=FOUND)
+    hypothesis.find(TWO_REPLICA_TRACES, lambda play: overdrawn(mistake().add("ann", 1), play), settings=FOUND)

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from scenarios.convergence.ot_divergence.client import Client, Policy
 from scenarios.convergence.ot_divergence.operation import Operation
-from scenarios.convergence.ot_divergence.order import Order, Submission
+from scenarios.convergence.ot_divergence.order import OperationLog, Submission
 from scenarios.convergence.ot_divergence.peers import Peer, Request
 from tests.scenarios.convergence.test_operation import operations
 
@@ -24,7 +24,7 @@ class Office:
 
     def __init__(self, text: str = TEXT, policy: Policy = RIGHT) -> None:
         self.policy = policy
-        self.order = Order(text)
+        self.order = OperationLog(text)
         self.clients = {name: Client(name, text) for name in NAMES}
         self.sent: dict[str, Submission] = {}
 
@@ -39,12 +39,12 @@ class Office:
 
     def arrive(self, name: str) -> None:
         if name in self.sent:
-            assert self.order.take(self.sent.pop(name)) is not None
+            assert self.order.append(self.sent.pop(name)) is not None
 
     def hear(self, name: str) -> None:
         client = self.clients[name]
         for entry in self.order.entries[client.revision : client.revision + 1]:
-            client.hear(entry, self.policy)
+            client.receive(entry, self.policy)
             self._send(name)
 
     def settle(self) -> dict[str, str]:
@@ -128,9 +128,9 @@ def test_convergence_property_catches_each_injected_bug(policy: Policy) -> None:
 
 
 def test_duplicate_submission_is_applied_once() -> None:
-    order, submission = Order("ab"), Submission("alice", 1, 0, ("X",), 1)
-    assert order.take(submission) is not None
-    assert order.take(submission) is None
+    order, submission = OperationLog("ab"), Submission("alice", 1, 0, ("X",), 1)
+    assert order.append(submission) is not None
+    assert order.append(submission) is None
     assert (order.text, order.revision, order.number_of("alice")) == ("Xab", 1, 1)
 
 
@@ -141,9 +141,9 @@ def test_edits_are_composed_while_an_operation_is_in_flight() -> None:
         sent = client.submit()
         assert (sent is None) == (word != "x")
     assert client.pending == 3
-    order = Order("ab")
-    order.take(Submission("alice", 1, 0, ("x",), 1))
-    client.hear(order.entries[0], RIGHT)
+    order = OperationLog("ab")
+    order.append(Submission("alice", 1, 0, ("x",), 1))
+    client.receive(order.entries[0], RIGHT)
     assert client.submit() == Submission("alice", 2, 1, (1, "yz"), 2)
 
 
@@ -161,7 +161,7 @@ def spread(peers: list[Peer], requests: list[Request], orders: tuple[tuple[int, 
     """Deliver the other peers' requests to each peer in its own order."""
     for peer, order in zip(peers, orders, strict=True):
         for number in order:
-            peer.hear(requests[number])
+            peer.receive(requests[number])
     return [peer.text for peer in peers]
 
 
@@ -173,10 +173,10 @@ def test_two_editors_need_no_server(data: st.DataObject) -> None:
         if data.draw(st.booleans()):
             lines[site].append(peers[site].edit(data.draw(operations(peers[site].text))))
         elif lines[1 - site]:
-            peers[site].hear(lines[1 - site].pop(0))
+            peers[site].receive(lines[1 - site].pop(0))
     for site, line in enumerate(lines):
         for request in line:
-            peers[1 - site].hear(request)
+            peers[1 - site].receive(request)
     assert peers[0].text == peers[1].text
 
 
@@ -207,9 +207,9 @@ def test_same_three_edits_converge_with_a_server() -> None:
 def test_request_waits_for_its_causal_dependencies() -> None:
     alice, bob, carol = (Peer(site, 3, "") for site in range(3))
     first = alice.edit(("a",))
-    bob.hear(first)
+    bob.receive(first)
     second = bob.edit((1, "b"))
-    assert carol.hear(second) == []
+    assert carol.receive(second) == []
     assert carol.text == ""
-    assert carol.hear(first) == [(first, ("a",)), (second, (1, "b"))]
+    assert carol.receive(first) == [(first, ("a",)), (second, (1, "b"))]
     assert carol.text == "ab"

@@ -11,13 +11,13 @@ import msgspec
 from scenarios.convergence.gossip_storm import client, node, rollout
 from scenarios.lines import now_ns
 from tests.scenarios.convergence.members import CANONICAL
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 
 NODES = 5
 TIMES = {"first_ms": 300, "every_ms": 40, "look_ms": 50, "at_most_ms": 20_000}
 
 
-class ProcessStub(Lived):
+class ProcessStub(FakeProcess):
     def __init__(self, name: str, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup) -> None:
         super().__init__(root, {"nodes": NODES, **args}, tasks, {**CANONICAL, "sli": "on"})
         self.name, self.ledger_path = name, root / "ledger" / f"{name}.jsonl"

@@ -8,7 +8,7 @@ from contextlib import closing
 from pathlib import Path
 
 from cluster.core.gossip.messages import Digest, Syn
-from scenarios.convergence.gossip_storm.datagrams import Datagrams
+from scenarios.convergence.gossip_storm.datagrams import GossipSocket
 
 
 async def test_message_near_the_datagram_limit_arrives():
@@ -16,8 +16,8 @@ async def test_message_near_the_datagram_limit_arrives():
     received = asyncio.Queue()
     with (
         tempfile.TemporaryDirectory(prefix="fl-", dir="/tmp") as folder,
-        closing(Datagrams(Path(folder), "a", print)) as sender,
-        closing(Datagrams(Path(folder), "b", lambda *datagram: received.put_nowait(datagram))),
+        closing(GossipSocket(Path(folder), "a", print)) as sender,
+        closing(GossipSocket(Path(folder), "b", lambda *datagram: received.put_nowait(datagram))),
     ):
         sender.send([("b", message)])
         assert sender.lost == 0

@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from scenarios.convergence.gossip_storm.member import Member, Saved
+from scenarios.convergence.gossip_storm.member import Member, SavedState
 from scenarios.convergence.gossip_storm.node import node_names
-from scenarios.convergence.gossip_storm.slotmap import SLOTS_EACH, Claim, SlotCache, SlotMap
+from scenarios.convergence.gossip_storm.slotmap import SLOTS_PER_RANGE, Claim, SlotCache, SlotMap
 from tests.marks import exhaustive_except
 from tests.scenarios.convergence.members import BROKEN, CANONICAL, Members
 
@@ -23,7 +23,7 @@ heard = st.tuples(st.integers(0, RANGES - 1), st.builds(Claim, st.integers(0, 5)
 def after(news: list[tuple[int, Claim]], kind: type[SlotMap] = SlotMap) -> tuple[str, ...]:
     slots = kind(FIRST)
     for range_, claim in news:
-        slots.take(range_, claim)
+        slots.apply_claim(range_, claim)
     return slots.owners
 
 
@@ -39,19 +39,19 @@ def test_a_map_never_goes_back(news: list[tuple[int, Claim]]) -> None:
     slots = SlotMap(FIRST)
     for range_, claim in news:
         before = slots.claims
-        assert slots.take(range_, claim) == (slots.claims != before)
+        assert slots.apply_claim(range_, claim) == (slots.claims != before)
         assert all(new >= old for new, old in zip(slots.claims, before, strict=True))
 
 
 class LastHeardWins(SlotMap):
-    def take(self, range_: int, claim: Claim) -> bool:
+    def apply_claim(self, range_: int, claim: Claim) -> bool:
         self._claims[range_] = claim
         return True
 
 
 class FirstOfAnEpochWins(SlotMap):
-    def take(self, range_: int, claim: Claim) -> bool:
-        return claim.epoch > self._claims[range_].epoch and super().take(range_, claim)
+    def apply_claim(self, range_: int, claim: Claim) -> bool:
+        return claim.epoch > self._claims[range_].epoch and super().apply_claim(range_, claim)
 
 
 @pytest.mark.parametrize("mistake", [LastHeardWins, FirstOfAnEpochWins])
@@ -63,17 +63,17 @@ def test_buggy_map_depends_on_delivery_order(mistake: type[SlotMap]) -> None:
 
 def test_claim_to_unknown_range_is_ignored() -> None:
     slots = SlotMap(FIRST)
-    assert not slots.take(RANGES, Claim(9, "n1"))
-    assert not slots.take(-1, Claim(9, "n1"))
+    assert not slots.apply_claim(RANGES, Claim(9, "n1"))
+    assert not slots.apply_claim(-1, Claim(9, "n1"))
     assert slots.claims == FIRST
 
 
 def test_a_client_is_corrected_slot_by_slot_and_by_whole_maps() -> None:
     cache = SlotCache(["n1", "n2"])
-    cache.moved(SLOTS_EACH, "n1")
-    assert [cache.node_of(slot) for slot in (0, SLOTS_EACH, SLOTS_EACH + 1)] == ["n1", "n1", "n2"]
+    cache.moved(SLOTS_PER_RANGE, "n1")
+    assert [cache.node_of(slot) for slot in (0, SLOTS_PER_RANGE, SLOTS_PER_RANGE + 1)] == ["n1", "n1", "n2"]
     cache.replace(["n2", "n2"])
-    assert {cache.node_of(slot) for slot in range(2 * SLOTS_EACH)} == {"n2"}
+    assert {cache.node_of(slot) for slot in range(2 * SLOTS_PER_RANGE)} == {"n2"}
 
 
 # Convergence speed
@@ -115,17 +115,17 @@ FOUNDED = tuple(Claim(0, name) for name in node_names(5))
 class Forgets(Member):
     """Restarts with the cluster's initial map."""
 
-    def saved(self) -> Saved:
-        return Saved(super().saved().life, FOUNDED)
+    def saved(self) -> SavedState:
+        return SavedState(super().saved().life, FOUNDED)
 
 
 class Silent(Member):
     """Does not republish its ranges after a restart, so nodes that were down never learn of them."""
 
     def __init__(self, node, nodes, saved, spread, dice) -> None:
-        super().__init__(node, nodes, Saved(saved.life, FOUNDED), spread, dice)
+        super().__init__(node, nodes, SavedState(saved.life, FOUNDED), spread, dice)
         for range_, claim in enumerate(saved.claims):
-            self.slots.take(range_, claim)
+            self.slots.apply_claim(range_, claim)
 
 
 @pytest.mark.parametrize("mistake", [Forgets, Silent])

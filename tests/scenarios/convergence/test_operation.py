@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from scenarios.convergence.ot_divergence.operation import NOTHING, apply, compose, moved, normal, transform
+from scenarios.convergence.ot_divergence.operation import NOTHING, apply, compose, map_position, normalize, transform
 
 texts = st.text("abcdefgh", max_size=8)
 
@@ -21,7 +21,7 @@ def operations(draw, text: str):
         kept, deleted = draw(st.integers(0, left)), draw(st.integers(0, left))
         parts += [kept, draw(st.text("XYZ", max_size=2)), -min(deleted, left - kept)]
         left -= kept + min(deleted, left - kept)
-    return normal(parts)
+    return normalize(parts)
 
 
 @st.composite
@@ -69,7 +69,7 @@ def test_compose_equals_sequential_application(found) -> None:
 def test_normal_form_is_unique(found) -> None:
     _text, operation, then = found
     for one in (operation, compose(operation, then), transform(operation, operation, first=True)):
-        assert normal(one) == one
+        assert normalize(one) == one
         assert 0 not in one
         assert "" not in one
     assert compose(operation, NOTHING) == compose(NOTHING, operation) == operation
@@ -85,15 +85,17 @@ def test_normal_form_is_unique(found) -> None:
     ],
 )
 def test_normal_form_examples(parts, form) -> None:
-    assert normal(parts) == form
+    assert normalize(parts) == form
 
 
 @given(consecutive(), st.integers(0, 8))
 def test_position_moves_with_the_surrounding_text(found, place: int) -> None:
     text, operation, _ = found
     place = min(place, len(text))
-    mark = normal((place, "|"))
-    assert apply(apply(text, mark), transform(operation, mark, first=False)).index("|") == moved(place, operation)
+    mark = normalize((place, "|"))
+    assert apply(apply(text, mark), transform(operation, mark, first=False)).index("|") == map_position(
+        place, operation
+    )
 
 
 def test_parts_beyond_the_end_are_clipped() -> None:
@@ -104,7 +106,7 @@ def test_plain_insertions_and_deletions_have_tp1_and_not_tp2() -> None:
     """For three concurrent edits of "abc", TP2 requires the third to be independent of the other two's order."""
 
     def edits(letter: str):
-        return [*(normal((at, letter)) for at in range(4)), *(normal((at, -1)) for at in range(3))]
+        return [*(normalize((at, letter)) for at in range(4)), *(normalize((at, -1)) for at in range(3))]
 
     def third(x, y, z):
         after_x = transform(transform(z, x, first=False), transform(y, x, first=False), first=False)

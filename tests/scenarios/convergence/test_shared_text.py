@@ -18,7 +18,7 @@ from scenarios.kit.calls import Caller
 from scenarios.kit.history import History
 from scenarios.kit.process import Process
 from tests.scenarios.hand_made import judged, run_dir
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 from tests.scenarios.run_dirs import write_lines
 
 WORDS = workload(random.Random(1))
@@ -26,7 +26,7 @@ ARGS = {"workload": WORDS, "begins_ms": 0, "every_ms": 0}
 EDITORS = {"alice": "bob", "bob": "", "carol": ""}  # editor -> the editor that saves before it
 
 
-class Member(Lived):
+class Member(FakeProcess):
     """A process stub that writes run records. With `learns`, it enables transformation at the first conflict."""
 
     learns = False

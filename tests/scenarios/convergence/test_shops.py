@@ -10,23 +10,23 @@ from typing import Any, cast
 import pytest
 
 from cluster.backends.etcd.port import Refused
-from cluster.backends.redis.client import RedisPort
-from cluster.core.errors import Undecided
+from cluster.backends.redis.client import RedisClient
+from cluster.core.errors import OutcomeUnknown
 from scenarios.convergence.pn_counter_oversell import shop, warehouse
-from scenarios.convergence.pn_counter_oversell.central import InRaft
-from scenarios.convergence.pn_counter_oversell.central_redis import InRedis
+from scenarios.convergence.pn_counter_oversell.central import RaftInventory
+from scenarios.convergence.pn_counter_oversell.central_redis import RedisInventory
 from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
 from scenarios.kit.calls import OK, Caller
 from scenarios.kit.process import Process
 from scenarios.records import Records
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 from tests.scenarios.memory_kv import MemoryKv
 
 TOGGLES = {"local_check": "on", "rights_transfer": "on", "tells": "state", "saves": "each_sale", "reclaim": "never"}
 Town = Callable[[dict[str, Caller]], Awaitable[None]]
 
 
-class Known(Lived):
+class Known(FakeProcess):
     def __init__(self, name: str, *given: Any) -> None:
         super().__init__(*given)
         self.name = name
@@ -159,18 +159,18 @@ async def test_warehouse_packs_each_order_once_and_records_shortages(tmp_path: P
 
 async def test_raft_inventory_sells_once_despite_a_lost_response() -> None:
     kv = MemoryKv()
-    shops = [InRaft(kv, "run:") for _ in SHOPS]
+    shops = [RaftInventory(kv, "run:") for _ in SHOPS]
     for one in shops:
         await one.stock_up(3)
     kv.lost_answers = 1
-    with pytest.raises(Undecided):
+    with pytest.raises(OutcomeUnknown):
         await shops[0].sell("a")
     await three_of_four(*shops)
 
 
 @pytest.mark.processes
-async def test_redis_inventory_sells_each_order_once(port: RedisPort) -> None:
-    shops = [InRedis(port, "run:", 20_000.0) for _ in SHOPS]
+async def test_redis_inventory_sells_each_order_once(port: RedisClient) -> None:
+    shops = [RedisInventory(port, "run:", 20_000.0) for _ in SHOPS]
     for one in shops:
         await one.stock_up(3)
     assert await shops[0].sell("a")
@@ -196,6 +196,6 @@ async def test_unreachable_redis_fails_within_the_timeout(ask: str) -> None:
 
         get = script
 
-    stock = InRedis(cast(RedisPort, Deaf()), "run:", 20.0)
-    with pytest.raises(Undecided if ask == "sell" else Refused):
+    stock = RedisInventory(cast(RedisClient, Deaf()), "run:", 20.0)
+    with pytest.raises(OutcomeUnknown if ask == "sell" else Refused):
         await (stock.sell("a") if ask == "sell" else stock.look())

@@ -7,25 +7,25 @@ from collections.abc import Callable, Mapping
 from itertools import count
 from pathlib import Path
 
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
-from scenarios.drill.deeds import Deed
+from scenarios.drill.deeds import DrillAction
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import Played
-from scenarios.drill.shift import Shift
+from scenarios.drill.scoring import BatchResult
+from scenarios.drill.shift import DrillSession
 
 
 class FakeDriver(IncidentDriver):
     """Returns `result(batch)` for each batch, once `may_finish` is set, and lists the batches in `ran`."""
 
-    result: Callable[[Batch], Played]
+    result: Callable[[Batch], BatchResult]
     may_finish: asyncio.Event
     ran: list[int]
 
-    async def run_batch(self, batch: Batch) -> Played:
+    async def run_batch(self, batch: Batch) -> BatchResult:
         self.ran.append(batch.number)
         await self.may_finish.wait()
         return self.result(batch)
@@ -34,7 +34,7 @@ class FakeDriver(IncidentDriver):
         return 10
 
 
-class FakeSession(Shift):
+class FakeSession(DrillSession):
     """A session that exposes its collaborators and does not wait between batches.
 
     By default, an affected batch has ten violations until `fencing` is on.
@@ -42,9 +42,9 @@ class FakeSession(Shift):
 
     def __init__(
         self,
-        card: Card,
+        card: IncidentSpec,
         plan: Plan,
-        script: tuple[Deed, ...] = (),
+        script: tuple[DrillAction, ...] = (),
         scale: float = 1.0,
         listener: Listener = lambda text: None,
         backends: Mapping[str, tuple[str, ...]] | None = None,
@@ -59,11 +59,11 @@ class FakeSession(Shift):
         self.console = Console(self.journal, self.driver, card.drill.hints)
         super().__init__(plan, script, scale, self.journal, self.driver, self.console)
 
-    def _default_result(self, batch: Batch) -> Played:
+    def _default_result(self, batch: Batch) -> BatchResult:
         settings = self.driver.settings
         violations = 10 if batch.struck and settings["fencing"] != "on" else 0
         now_s = self.journal.now_s()
-        return Played(
+        return BatchResult(
             batch.number, batch.struck, now_s, now_s, "FAIL" if violations else "PASS", violations, settings, "/nowhere"
         )
 
@@ -74,8 +74,8 @@ class FakeSession(Shift):
 class LoadSampledSession(FakeSession):
     """A session in which each batch lasts until three load samples have been taken."""
 
-    async def _run_sampling_load(self, batch: Batch) -> Played:
-        measure = self.pace
+    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
+        measure = self.required_scale
         loop = asyncio.get_running_loop()
         may_finish = self.driver.may_finish = asyncio.Event()
         samples = count(1)
@@ -85,8 +85,8 @@ class LoadSampledSession(FakeSession):
                 loop.call_soon_threadsafe(may_finish.set)
             return measure()
 
-        self.pace = sample
+        self.required_scale = sample
         try:
             return await super()._run_sampling_load(batch)
         finally:
-            self.pace = measure
+            self.required_scale = measure

@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.catalog import load
 from scenarios.drill import shift
-from scenarios.drill.kinds import planned
+from scenarios.drill.kinds import plan_drill
 from tests.scenarios.drill.fakes import LoadSampledSession
 
 CARD = load("stale-lock-holder").card
@@ -28,10 +28,10 @@ CARD = load("stale-lock-holder").card
 async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     pace: Callable[[int], float], scale: float, busy: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(shift, "PACE_EVERY_S", 0.0)
-    drill = LoadSampledSession(CARD, planned(CARD, 7, 2, 3), scale=scale)
+    monkeypatch.setattr(shift, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3), scale=scale)
     samples = count(1)
-    drill.pace = lambda: pace(next(samples))
-    await drill.play()
+    drill.required_scale = lambda: pace(next(samples))
+    await drill.run()
     assert {batch.busy for batch in drill.batches} == {busy}
     assert [batch.number for batch in drill.batches][:2] == ([1, 1] if busy else [1, 2])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from scenarios.drill.changes import changes
+from scenarios.drill.changes import list_changes
 from tests.scenarios.drill.test_scoring import log
 
 
@@ -13,6 +13,6 @@ def test_release_is_listed_once_its_batch_is_running() -> None:
     played = log("..✖", (10, "set", "fencing=on"), (12, "restart", "payd"))
     batches = [replace(batch, toggles={"ttl_ms": "1000", "fencing": "off"}) for batch in played.batches]
     at_work = (60.0, {"ttl_ms": "2000", "fencing": "on"})
-    found = [(change.at_s, change.who, change.text) for change in changes(batches, played.deeds, at_work)]
+    found = [(change.at_s, change.who, change.text) for change in list_changes(batches, played.deeds, at_work)]
     assert found == [(52, "you", "fencing=on ()"), (54, "you", "restarted payd"), (60.0, "release", "ttl_ms=2000")]
-    assert len(changes(batches, played.deeds)) == 2
+    assert len(list_changes(batches, played.deeds)) == 2

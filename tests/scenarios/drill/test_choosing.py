@@ -5,25 +5,25 @@ from __future__ import annotations
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import cards
-from scenarios.drill.choosing import SEEDS, drawn_incident, of_family, seed_for
+from scenarios.catalog import load_specs
+from scenarios.drill.choosing import SEEDS, filter_by_family, pick_incident, seed_for
 
-CARDS = cards()
+CARDS = load_specs()
 
 
 @pytest.mark.parametrize("first", [1, 7, SEEDS - 1])
 def test_every_incident_is_selected_by_some_seed(first: int) -> None:
     for card in CARDS:
         seed = seed_for(card.slug, CARDS, first)
-        assert drawn_incident(CARDS, seed) is card
+        assert pick_incident(CARDS, seed) is card
         assert 0 <= seed < SEEDS
 
 
 def test_family_is_matched_by_a_word_of_its_name() -> None:
-    found = of_family(CARDS, "saga")
+    found = filter_by_family(CARDS, "saga")
     assert {card.scenario.family for card in found} == {"Distributed Transactions & Saga"}
     assert len(found) == 3
-    assert drawn_incident(found, 7) in found
+    assert pick_incident(found, 7) in found
 
 
 @pytest.mark.parametrize(
@@ -32,5 +32,5 @@ def test_family_is_matched_by_a_word_of_its_name() -> None:
 )
 def test_unknown_family_error_lists_all_families(words: str, why: str) -> None:
     with pytest.raises(UsageError, match=why) as refused:
-        of_family(CARDS, words)
+        filter_by_family(CARDS, words)
     assert all(card.scenario.family in str(refused.value) for card in CARDS)

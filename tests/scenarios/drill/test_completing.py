@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from scenarios.catalog import cards, load
-from scenarios.drill.completing import explained, offers
-from scenarios.drill.deeds import VERBS, command_name, read_deed
-from scenarios.drill.plan import planned
+from scenarios.catalog import load, load_specs
+from scenarios.drill.completing import complete_line, explain_line
+from scenarios.drill.deeds import VERBS, command_name, parse_action
+from scenarios.drill.plan import plan_incident_drill
 
 CARD = load("stale-lock-holder").card
-PLAN = planned(CARD, cards(), 7, 2)
+PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 FILES = ("ledger/payd", "history/w1", "history/w2")
 
 
@@ -29,25 +29,25 @@ FILES = ("ledger/payd", "history/w1", "history/w2")
     ],
 )
 def test_next_words_are_offered(text: str, offered: tuple[str, ...]) -> None:
-    assert offers(text, CARD, PLAN, ("payd", "w1", "w2"), FILES) == offered
+    assert complete_line(text, CARD, PLAN, ("payd", "w1", "w2"), FILES) == offered
 
 
 def test_every_action_is_offered_and_explained() -> None:
-    assert {*map(command_name, VERBS)} <= {*offers("", CARD, PLAN, (), ())}
+    assert {*map(command_name, VERBS)} <= {*complete_line("", CARD, PLAN, (), ())}
     for verb in VERBS:
-        assert explained(verb, CARD, PLAN)[0].startswith(command_name(verb))
+        assert explain_line(verb, CARD, PLAN)[0].startswith(command_name(verb))
 
 
 def test_preview_shows_the_parsed_command_or_the_error() -> None:
-    assert explained("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.right}",)
-    assert "off, on" in explained("set fencing maybe", CARD, PLAN)[1]
-    assert explained("xyz", CARD, PLAN)[0].split(" · ") == [*offers("", CARD, PLAN, (), ())]
+    assert explain_line("diagnose holder paused", CARD, PLAN) == (f"diagnose {PLAN.right}",)
+    assert "off, on" in explain_line("set fencing maybe", CARD, PLAN)[1]
+    assert explain_line("xyz", CARD, PLAN)[0].split(" · ") == [*complete_line("", CARD, PLAN, (), ())]
     assert (
-        explained("set fencing on", CARD, PLAN)
-        == explained("mitigate fencing on", CARD, PLAN)
+        explain_line("set fencing on", CARD, PLAN)
+        == explain_line("mitigate fencing on", CARD, PLAN)
         == ("mitigate fencing=on",)
     )
 
 
 def test_free_text_is_kept_unchanged() -> None:
-    assert read_deed('note "w1 slept,  w2 took over"', CARD, PLAN.choices).what == "w1 slept, w2 took over"
+    assert parse_action('note "w1 slept,  w2 took over"', CARD, PLAN.choices).what == "w1 slept, w2 took over"

@@ -6,17 +6,17 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load
-from scenarios.drill.debrief import Effect, effects, events, harm_in_words, postmortem, why_not
-from scenarios.drill.history import FORMAT, Saved
+from scenarios.drill.debrief import Effect, build_timeline, describe_impact, measure_effects, render_postmortem, why_not
+from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.plan import Release
-from scenarios.drill.scoring import scored
+from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 
 CARD = load("stale-lock-holder").card
 
 
 def test_timeline_lists_pages_batches_and_actions_in_order() -> None:
-    told = events(log("..✖✖✓✓", *CURE))
+    told = build_timeline(log("..✖✖✓✓", *CURE))
     assert [at_s for at_s, _ in told] == sorted(at_s for at_s, _ in told)
     assert [text for _, text in told][2:6] == [
         "PAGE PaidMoreThanOnce: ",
@@ -37,7 +37,9 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
     played = log("..✖✓", (4, "set", "lock=raft"))
     batches = tuple(replace(batch, toggles=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
     plan = replace(played.plan, releases=(Release(1, "ttl_ms=900"),))
-    told = [(at_s, text) for at_s, text in events(replace(played, batches=batches, plan=plan)) if "release" in text]
+    told = [
+        (at_s, text) for at_s, text in build_timeline(replace(played, batches=batches, plan=plan)) if "release" in text
+    ]
     assert told == [
         (20, "release: ttl_ms=900 (unrelated to the incident)"),
         (40, "release: lock=redis (triggered the incident)"),
@@ -46,7 +48,7 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
 
 def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
     played = log("..✖✖✓✓", *CURE)
-    text = postmortem(Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD)
+    text = render_postmortem(SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD)
     assert "20 violations in 2 batches" in text
     assert f"- [x] `fencing=on`: {next(one.help for one in CARD.toggle if one.name == 'fencing')}" in text
     assert "remediation is outstanding" in text
@@ -57,8 +59,8 @@ def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
 def test_impact_includes_only_scored_batches() -> None:
     played = log("..✖✖✖")
     played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], busy=True)))
-    assert "- 20 violations in 2 batches." in postmortem(
-        Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD
+    assert "- 20 violations in 2 batches." in render_postmortem(
+        SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD
     )
 
 
@@ -67,14 +69,14 @@ def test_a_wrong_answer_is_explained() -> None:
     assert why_not(CARD, retry.id) == retry.why_not != ""
     assert why_not(CARD, "") == ""
     wrong = log("..✖✖✓✓", (3, "diagnose", retry.text))
-    text = postmortem(Saved(FORMAT, 0.0, True, wrong, scored(wrong, CARD.drill)), CARD)
+    text = render_postmortem(SavedDrill(FORMAT, 0.0, True, wrong, score_drill(wrong, CARD.drill)), CARD)
     assert f"Incorrect diagnosis submitted: {retry.text}. ({retry.why_not})" in text
 
 
 def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
     """Batches begin every 20 s and last 5; the page comes at 42 s."""
     played = log("..✖✖✓✓", (24, "set", "ttl_ms=2000"), (25, "set", "fencing=on"), (90, "set", "lock=raft"))
-    assert effects(played) == [Effect(("ttl_ms=2000", "fencing=on"), 10, 0), Effect(("lock=raft",), 0, None)]
+    assert measure_effects(played) == [Effect(("ttl_ms=2000", "fencing=on"), 10, 0), Effect(("lock=raft",), 0, None)]
 
 
 @pytest.mark.parametrize(
@@ -95,28 +97,31 @@ def test_throughput_is_shown_when_violations_do_not_reflect_it(
     before: tuple[int | None, float], after: tuple[int | None, float], told: str, helped: bool | None
 ) -> None:
     one = Effect(("c=1",), before[0], after[0], before[1], after[1])
-    assert (one.told, one.helped) == (told, helped)
+    assert (one.description, one.helped) == (told, helped)
 
 
 def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
     crew = replace(played.deeds[0], since_s=65.0)
-    assert [one.after for one in effects(played)] == [10]
-    assert [one.after for one in effects(replace(played, deeds=(crew,)))] == [0]
+    assert [one.after for one in measure_effects(played)] == [10]
+    assert [one.after for one in measure_effects(replace(played, deeds=(crew,)))] == [0]
 
 
 def test_post_mortem_begins_with_the_trainees_summary() -> None:
     played = log("..✖✖✓✓", *CURE, (26, "note", "w1 slept with the lock"))
-    assert "## Summary\n\nw1 slept with the lock\n" in postmortem(
-        Saved(FORMAT, 0.0, True, played, scored(played, CARD.drill)), CARD
+    assert "## Summary\n\nw1 slept with the lock\n" in render_postmortem(
+        SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD
     )
 
 
 def test_repeated_alert_is_listed_once_until_a_clean_batch() -> None:
     played = log("..✖✖✓✖")
     again = tuple(replace(played.alerts[0], at_s=at_s) for at_s in (42.0, 62.0, 102.0))
-    assert [at_s for at_s, text in events(replace(played, alerts=again)) if text.startswith("PAGE")] == [42.0, 102.0]
+    assert [at_s for at_s, text in build_timeline(replace(played, alerts=again)) if text.startswith("PAGE")] == [
+        42.0,
+        102.0,
+    ]
 
 
 def test_customer_impact_shows_its_scored_share() -> None:
@@ -124,7 +129,7 @@ def test_customer_impact_shows_its_scored_share() -> None:
 
     def told(verdicts: str) -> str:
         played = log(verdicts, *CURE)
-        return harm_in_words(played, scored(played, CARD.drill), CARD.drill)
+        return describe_impact(played, score_drill(played, CARD.drill), CARD.drill)
 
     assert told("..✖✖✓✓") == "20 violations, not counted: their batches started before the 20 s ack target"
     assert (

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load
-from scenarios.drill.deeds import Deed, read_deed, read_deeds
+from scenarios.drill.deeds import DrillAction, parse_action, parse_drill_script
 from scenarios.drill.plan import Choice
 
 CARD = load("stale-lock-holder").card
@@ -20,26 +20,26 @@ ANSWERS = (
 @pytest.mark.parametrize(
     ("line", "deed"),
     [
-        ("at 6 take", Deed("take", at_s=6)),
-        ("AT 1m30s Take  # at last", Deed("take", at_s=90)),
-        ("batch 9 over", Deed("over", batch=9)),
-        ("over", Deed("over")),
-        ("at 6 ack", Deed("take", at_s=6)),
-        ("Acknowledge", Deed("take")),
-        ("batch 9 resolve", Deed("over", batch=9)),
-        ("at 30 mitigate fencing on", Deed("set", "fencing=on", 30)),
-        ("at 40 status", Deed("status", at_s=40)),
-        ("at 20 pin history/w1", Deed("pin", "history/w1", 20)),
-        ("at 20 pin history/w1.jsonl", Deed("pin", "history/w1", 20)),
-        ('at 25 diagnose "a  holder PAUSED"', Deed("diagnose", ANSWERS[0].text, 25, answer_id="paused")),
-        ("diagnose B", Deed("diagnose", ANSWERS[1].text, answer_id="retry")),
-        ("diagnose retry", Deed("diagnose", ANSWERS[1].text, answer_id="retry")),
-        ("at 30 set fencing on", Deed("set", "fencing=on", 30)),
-        ("at 30.5 set Fencing = ON", Deed("set", "fencing=on", 30.5)),
+        ("at 6 take", DrillAction("take", at_s=6)),
+        ("AT 1m30s Take  # at last", DrillAction("take", at_s=90)),
+        ("batch 9 over", DrillAction("over", batch=9)),
+        ("over", DrillAction("over")),
+        ("at 6 ack", DrillAction("take", at_s=6)),
+        ("Acknowledge", DrillAction("take")),
+        ("batch 9 resolve", DrillAction("over", batch=9)),
+        ("at 30 mitigate fencing on", DrillAction("set", "fencing=on", 30)),
+        ("at 40 status", DrillAction("status", at_s=40)),
+        ("at 20 pin history/w1", DrillAction("pin", "history/w1", 20)),
+        ("at 20 pin history/w1.jsonl", DrillAction("pin", "history/w1", 20)),
+        ('at 25 diagnose "a  holder PAUSED"', DrillAction("diagnose", ANSWERS[0].text, 25, answer_id="paused")),
+        ("diagnose B", DrillAction("diagnose", ANSWERS[1].text, answer_id="retry")),
+        ("diagnose retry", DrillAction("diagnose", ANSWERS[1].text, answer_id="retry")),
+        ("at 30 set fencing on", DrillAction("set", "fencing=on", 30)),
+        ("at 30.5 set Fencing = ON", DrillAction("set", "fencing=on", 30.5)),
     ],
 )
-def test_valid_line_is_parsed(line: str, deed: Deed) -> None:
-    assert read_deeds(f"\ufeff\n{line}\r\n\n", "script", CARD, ANSWERS) == (deed,)
+def test_valid_line_is_parsed(line: str, deed: DrillAction) -> None:
+    assert parse_drill_script(f"\ufeff\n{line}\r\n\n", "script", CARD, ANSWERS) == (deed,)
 
 
 @pytest.mark.parametrize(
@@ -68,13 +68,13 @@ def test_invalid_line_is_rejected(line: str, why: str) -> None:
         line = "diagnose and again"
         why = why.replace("'a'", "'and again'")
     with pytest.raises(UsageError) as refused:
-        read_deed(line, CARD, answers)
+        parse_action(line, CARD, answers)
     assert str(refused.value).startswith(why)
 
 
 def test_all_invalid_lines_are_reported_together() -> None:
     with pytest.raises(UsageError) as refused:
-        read_deeds(
+        parse_drill_script(
             "at 6 take\nat x take\n\nbatch 0 over\nat 7 fly\nat 8 set fencin on\nnote", "cure.txt", CARD, ANSWERS
         )
     places = ["cure.txt:2:4", "cure.txt:4:7", "cure.txt:5:6", "cure.txt:6:10", "cure.txt:7:5"]

@@ -8,25 +8,25 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import NewerFormat, UsageError
-from scenarios.catalog import cards, load
+from scenarios.catalog import load, load_specs
 from scenarios.drill.effects import (
     FORMAT,
     Effects,
-    Measured,
-    canonical_settings,
-    known,
+    Measurement,
+    find_minimal_fix,
+    fixed_settings,
+    load_effects,
+    load_shipped,
     read,
     save,
-    shipped,
-    smallest_cure,
 )
 from scenarios.drill.impact import Impact
 from scenarios.records import Records
-from scenarios.verdict.figures import measured
+from scenarios.verdict.figures import evaluate_metric
 from tests.scenarios.hand_made import run_dir
 
-SHIPPED_WITH = [found for card in cards() if (found := shipped(card.slug)) is not None]
-UNTOUCHED = Measured((), "FAIL", 10, 1.0)
+SHIPPED_WITH = [found for card in load_specs() if (found := load_shipped(card.slug)) is not None]
+UNTOUCHED = Measurement((), "FAIL", 10, 1.0)
 FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
 
 
@@ -41,35 +41,37 @@ FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
     ],
 )
 def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served: float, does: Impact) -> None:
-    assert FOUND.of(Measured(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
+    assert FOUND.classify(Measurement(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
 
 
 def test_throughput_is_shown_with_the_violations() -> None:
     """A protocol can cause no violations and still serve only some requests."""
-    in_doubt = replace(FOUND, untouched=Measured((), "FAIL", 7, 0.41))
-    told = {served: in_doubt.why(Measured(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)}
+    in_doubt = replace(FOUND, untouched=Measurement((), "FAIL", 7, 0.41))
+    told = {
+        served: in_doubt.describe_served(Measurement(("c=1",), "PASS", 0, served)) for served in (0.97, 0.71, 0.42, 0.0)
+    }
     assert told == {
         0.97: "97% served, 41% unmitigated",
         0.71: "71% served, 41% unmitigated",
         0.42: "",
         0.0: "0% served, 41% unmitigated",
     }
-    assert in_doubt.why(Measured(("c=1",), "FAIL", 7, 0.46)) == "", "nothing came of it"
+    assert in_doubt.describe_served(Measurement(("c=1",), "FAIL", 7, 0.46)) == "", "nothing came of it"
 
 
 def test_setting_that_helps_only_in_combination_is_part_of_the_fix() -> None:
-    assert FOUND.of(Measured(("a=1",), "FAIL", 10, 1.0)) == Impact.PART_OF_FIX
+    assert FOUND.classify(Measurement(("a=1",), "FAIL", 10, 1.0)) == Impact.PART_OF_FIX
 
 
 def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
     alone = (
-        Measured(("a=1",), "FAIL", 10, 1.0),
-        Measured(("c=1",), "FAIL", 10, 0.99),
-        Measured(("d=1",), "FAIL", 9, 1.0),
-        Measured(("e=1",), "FAIL", 10, 0.9),
-        Measured(("f=1",), "PASS", 0, 1.0),
+        Measurement(("a=1",), "FAIL", 10, 1.0),
+        Measurement(("c=1",), "FAIL", 10, 0.99),
+        Measurement(("d=1",), "FAIL", 9, 1.0),
+        Measurement(("e=1",), "FAIL", 10, 0.9),
+        Measurement(("f=1",), "PASS", 0, 1.0),
     )
-    assert replace(FOUND, alone=(*alone, Measured(("b=2",), "FAIL", 10, 1.0))).unnoticed == ("c=1",)
+    assert replace(FOUND, alone=(*alone, Measurement(("b=2",), "FAIL", 10, 1.0))).neutral_settings == ("c=1",)
 
 
 @pytest.mark.parametrize(
@@ -77,19 +79,19 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
     [(15, Impact.NONE), (12, Impact.NONE), (18, Impact.WORSENS), (9, Impact.NONE), (8, Impact.MITIGATES)],
 )
 def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: Impact) -> None:
-    varying = replace(FOUND, untouched=Measured((), "FAIL", 11, 1.0), again=(14, 15, 12))
-    one = Measured(("c=1",), "FAIL", violations, 1.0)
-    assert varying.of(one) == does
-    assert replace(varying, alone=(one,)).unnoticed == (("c=1",) if 11 <= violations <= 15 else ())
+    varying = replace(FOUND, untouched=Measurement((), "FAIL", 11, 1.0), again=(14, 15, 12))
+    one = Measurement(("c=1",), "FAIL", violations, 1.0)
+    assert varying.classify(one) == does
+    assert replace(varying, alone=(one,)).neutral_settings == (("c=1",) if 11 <= violations <= 15 else ())
 
 
 def test_local_measurements_override_the_shipped_ones(tmp_path: Path) -> None:
     slug = "stale-lock-holder"
-    there = known(tmp_path, slug)
+    there = load_effects(tmp_path, slug)
     assert there is not None
     assert not there.here
     save(tmp_path, replace(there, seed=8, here=True))
-    here = known(tmp_path, slug)
+    here = load_effects(tmp_path, slug)
     assert here is not None
     assert (here.seed, here.here) == (8, True)
 
@@ -103,8 +105,8 @@ def test_shipped_effects_match_the_spec(found: Effects) -> None:
         name, _, value = one.settings[0].partition("=")
         assert value in levers[name].values
     assert (found.untouched.verdict, bool(found.cure)) == ("FAIL", True)
-    assert {*found.cure} <= {*canonical_settings(card)}
-    assert {*found.harmless} <= {*found.unnoticed}
+    assert {*found.cure} <= {*fixed_settings(card)}
+    assert {*found.harmless} <= {*found.neutral_settings}
 
 
 def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
@@ -116,21 +118,23 @@ def test_unpublished_total_counts_as_no_service(tmp_path: Path) -> None:
             tmp_path / kind, card.slug, "broken", {}, [], ledger_merger=[{"kind": kind, "users": users, "mono_ns": 5}]
         )
         found.append(
-            measured(card.drill.served.measure, Records(root)) / card.drill.served.cured if card.drill.served else None
+            evaluate_metric(card.drill.served.measure, Records(root)) / card.drill.served.cured
+            if card.drill.served
+            else None
         )
     assert found == [pytest.approx(0.98, abs=0.01), 0]
 
 
 def test_minimal_fix_omits_unneeded_settings() -> None:
-    assert smallest_cure(("a", "b", "c", "d"), lambda settings: {"b", "d"} <= {*settings}) == ("b", "d")
-    assert smallest_cure(("a", "b", "c"), lambda settings: "a" in settings or {"b", "c"} <= {*settings}) == ("a",)
-    assert smallest_cure(("a",), lambda settings: True) == ("a",)
-    assert smallest_cure(("a", "b"), lambda settings: False) == ()
+    assert find_minimal_fix(("a", "b", "c", "d"), lambda settings: {"b", "d"} <= {*settings}) == ("b", "d")
+    assert find_minimal_fix(("a", "b", "c"), lambda settings: "a" in settings or {"b", "c"} <= {*settings}) == ("a",)
+    assert find_minimal_fix(("a",), lambda settings: True) == ("a",)
+    assert find_minimal_fix(("a", "b"), lambda settings: False) == ()
 
 
 def test_only_settings_available_on_call_are_considered() -> None:
     card = load("retry-double-charge").card
-    assert {one.partition("=")[0] for one in canonical_settings(card)} == {
+    assert {one.partition("=")[0] for one in fixed_settings(card)} == {
         "client_key",
         "server_idem",
         "store",
@@ -154,6 +158,6 @@ def test_unusable_effects_file_is_reported_and_the_shipped_one_is_used(tmp_path,
     with pytest.raises(error):
         read(tmp_path, FOUND.slug)
     warnings = []
-    assert known(tmp_path, FOUND.slug, warnings.append) == shipped(FOUND.slug)
+    assert load_effects(tmp_path, FOUND.slug, warnings.append) == load_shipped(FOUND.slug)
     (warning,) = warnings
     assert warning.startswith(str(path))

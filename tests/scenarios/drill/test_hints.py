@@ -6,8 +6,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load
-from scenarios.drill.deeds import Deed
-from scenarios.drill.kinds import planned
+from scenarios.drill.deeds import DrillAction
+from scenarios.drill.kinds import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 
@@ -16,12 +16,12 @@ CARD = load("stale-lock-holder").card
 
 def test_each_hint_is_given_once_in_order() -> None:
     told: list[str] = []
-    shift = FakeSession(CARD, planned(CARD, 7, 2), listener=told.append)
+    shift = FakeSession(CARD, plan_drill(CARD, 7, 2), listener=told.append)
     with pytest.raises(UsageError, match="not been paged"):
-        shift.do(Deed("hint"))
+        shift.perform(DrillAction("hint"))
     shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
     for _ in CARD.drill.hints:
-        shift.do(Deed("hint"))
+        shift.perform(DrillAction("hint"))
     assert [text for text in told if text.startswith("hint")] == [f"hint {text}" for text in CARD.drill.hints]
     with pytest.raises(UsageError, match="no hints left"):
-        shift.do(Deed("hint"))
+        shift.perform(DrillAction("hint"))

@@ -8,18 +8,18 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.catalog import cards, load
-from scenarios.drill.history import DAY_S, FORMAT, Saved, due_s, kept, next_due_incident, read, save
-from scenarios.drill.scoring import scored
+from scenarios.catalog import load, load_specs
+from scenarios.drill.history import DAY_S, FORMAT, SavedDrill, due_s, load_all, next_due_incident, read, save
+from scenarios.drill.scoring import score_drill
 from tests.scenarios.drill.test_scoring import CURE, log
 
-CARDS = cards()
+CARDS = load_specs()
 
 
-def drill(day: float, slug: str = "stale-lock-holder", *, well: bool = True) -> Saved:
+def drill(day: float, slug: str = "stale-lock-holder", *, well: bool = True) -> SavedDrill:
     played = log("..✖✖✓✓", *CURE) if well else log("..✖✖✖✖")
     played = msgspec.structs.replace(played, plan=msgspec.structs.replace(played.plan, slug=slug))
-    return Saved(FORMAT, day * DAY_S, True, played, scored(played, load(slug).card.drill))
+    return SavedDrill(FORMAT, day * DAY_S, True, played, score_drill(played, load(slug).card.drill))
 
 
 def test_saved_drill_round_trips(tmp_path: Path) -> None:
@@ -51,9 +51,9 @@ def test_one_damaged_drill_does_not_hide_the_others(tmp_path: Path) -> None:
     save(tmp_path, newer)
     save(tmp_path, older)
     (tmp_path / "20200101-000000-x.json").write_bytes(b"{")
-    found, wrong = kept(tmp_path)
+    found, wrong = load_all(tmp_path)
     assert (found, len(wrong)) == ([older, newer], 1)
-    assert kept(None) == ([], [])
+    assert load_all(None) == ([], [])
 
 
 def test_interval_grows_after_success_and_resets_after_failure() -> None:

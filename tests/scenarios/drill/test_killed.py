@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load
-from scenarios.drill.history import kept
-from scenarios.drill.kinds import planned
-from scenarios.drill.unfinished import kept_meanwhile
-from tests.cluster.supervisor.labs import Watched, children_of, parent_of
+from scenarios.drill.history import load_all
+from scenarios.drill.kinds import plan_drill
+from scenarios.drill.unfinished import checkpointing
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tui.modes.drill.run import DrillOptions, DrillRun
@@ -64,7 +64,7 @@ def test_killed_ui_process_leaves_finished_batches_and_no_processes(
     assert front.stderr is not None
     with front, closing(front.stderr) as said:
         next(line for line in said if "batch 1: " in line)
-        with closing(Watched(below(front.pid))) as family:
+        with closing(ProcessWatcher(below(front.pid))) as family:
             front.send_signal(signal.SIGKILL)
             assert family.still_there() == []
     code, found = faultline("drills", "--score")
@@ -86,24 +86,24 @@ async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -
         tasks.create_task(drill.play())
         await until(lambda view: view.batches and view.batches[-1].seen.processes)
         runner = parent_of(parent_of(drill.view.batches[-1].seen.processes[0].pid))
-        with closing(Watched([runner, *below(runner)])) as family:
+        with closing(ProcessWatcher([runner, *below(runner)])) as family:
             os.kill(runner, signal.SIGKILL)
             await family.all_gone()
-        await until(lambda view: len(view.over) > 1)
-        assert [batch.state for batch in drill.view.over] == ["strained", "clean"]
+        await until(lambda view: len(view.completed_batches) > 1)
+        assert [batch.state for batch in drill.view.completed_batches] == ["strained", "clean"]
         await drill.close()
 
 
 def test_quitting_a_drill_leaves_no_file(tmp_path: Path) -> None:
-    shift = FakeSession(CARD, planned(CARD, 7, 2))
+    shift = FakeSession(CARD, plan_drill(CARD, 7, 2))
 
     def left() -> None:
-        with kept_meanwhile(tmp_path / "drills", shift, CARD, blind=True):
-            shift.remark("hint", "who is silent?")
+        with checkpointing(tmp_path / "drills", shift, CARD, blind=True):
+            shift.add_remark("hint", "who is silent?")
             (path,) = (tmp_path / "drills").iterdir()
             assert json.loads(path.read_bytes())["ended"] is False
             assert CARD.slug not in path.name
-            assert kept(tmp_path / "drills") == ([], [])
+            assert load_all(tmp_path / "drills") == ([], [])
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):

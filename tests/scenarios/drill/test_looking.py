@@ -9,23 +9,23 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load, load_specs
 from scenarios.drill.completing import USAGES
-from scenarios.drill.looking import answer_to_look
-from scenarios.drill.observing import observed
-from scenarios.drill.plan import planned
-from scenarios.drill.seen import Change, SeenBatch
+from scenarios.drill.looking import run_query
+from scenarios.drill.observing import observe_run
+from scenarios.drill.plan import plan_incident_drill
+from scenarios.drill.seen import BatchObservation, Change
 from tests.scenarios.hand_made import run_dir
 from tests.scenarios.run_dirs import write_lines
 
 CARD = load("stale-lock-holder").card
-PLAN = planned(CARD, cards(), 7, 2)
+PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
 S = 1_000_000_000
 
 
 @pytest.fixture
-def batch(tmp_path: Path) -> SeenBatch:
+def batch(tmp_path: Path) -> BatchObservation:
     """Build a batch in which w1 is paused from 2 s to 5 s and charges afterwards."""
     supervisor = [
         {"event": event, "process": "w1", "mono_ns": at_s * S, "pid": pid}
@@ -46,11 +46,11 @@ def batch(tmp_path: Path) -> SeenBatch:
         ],
     )
     write_lines(root / "phases.jsonl", [{"phase": "running", "mono_ns": S}, {"phase": "ending", "mono_ns": 7 * S}])
-    return observed(root, CARD)
+    return observe_run(root, CARD)
 
 
-def look(text: str, batch: SeenBatch | None) -> list[str]:
-    found = answer_to_look(text, CARD, PLAN, CARD.toggles("broken"), batch)
+def look(text: str, batch: BatchObservation | None) -> list[str]:
+    found = run_query(text, CARD, PLAN, CARD.variant_settings("broken"), batch)
     assert found is not None
     return found
 
@@ -67,7 +67,7 @@ def test_records_show_drill_time_even_before_the_workload_starts(tmp_path: Path)
     )
     for phases in ([], [{"phase": "servers", "mono_ns": 29_538 * S}]):
         write_lines(root / "phases.jsonl", phases)
-        seen = replace(observed(root, CARD), opened_s=60.0)
+        seen = replace(observe_run(root, CARD), opened_s=60.0)
         assert (seen.began_ns, seen.lines[0].text) == (0, "charged")
         assert look("log payd", seen)[0].split()[0] == ("61.00" if phases else "60.00")
 
@@ -82,15 +82,15 @@ def test_difference_between_long_texts_is_always_shown(tmp_path: Path) -> None:
         [],
         ledger_payd=[{"kind": "charged", "text": text, "mono_ns": place * S} for place, text in enumerate(texts)],
     )
-    shown = [line.text for line in observed(root, CARD).lines]
+    shown = [line.text for line in observe_run(root, CARD).lines]
     assert [shown[0][-7:], shown[1][-7:], shown[2][-1]] == ["for bob", "for eve", "…"]
 
 
-def test_paused_process_is_listed_without_output(batch: SeenBatch) -> None:
+def test_paused_process_is_listed_without_output(batch: BatchObservation) -> None:
     assert [" ".join(line.split()) for line in look("ps", batch)] == ["w1 up pid 77 longest log gap 4.0 s"]
 
 
-def test_records_are_found_by_text_and_by_process(batch: SeenBatch) -> None:
+def test_records_are_found_by_text_and_by_process(batch: BatchObservation) -> None:
     assert [" ".join(line.split()) for line in look("find ORDER-1", batch)] == [
         "4.00 s w1 request sent f=charge cents=5 order=order-1"
     ]
@@ -99,7 +99,7 @@ def test_records_are_found_by_text_and_by_process(batch: SeenBatch) -> None:
     assert look("log w1 refund", batch) == ["  no lines match 'refund'"]
 
 
-def test_invalid_query_is_rejected(batch: SeenBatch) -> None:
+def test_invalid_query_is_rejected(batch: BatchObservation) -> None:
     with pytest.raises(UsageError, match=r"'w9' .*payd, w1"):
         look("log w9", batch)
     with pytest.raises(UsageError, match="no batch has completed"):
@@ -108,7 +108,7 @@ def test_invalid_query_is_rejected(batch: SeenBatch) -> None:
 
 def test_changes_are_listed() -> None:
     changes = (Change(42.0, "release", "ttl_ms=2000"), Change(71.0, "trainee", "fencing=on (at once)"))
-    found = answer_to_look("changes", CARD, PLAN, {}, None, changes) or []
+    found = run_query("changes", CARD, PLAN, {}, None, changes) or []
     assert [" ".join(line.split()) for line in found] == ["42 s release ttl_ms=2000", "71 s you fencing=on (at once)"]
     assert look("changes", None) == ["  no changes"]
 
@@ -118,7 +118,7 @@ def test_answers_and_settings_are_listed_and_actions_are_not_handled() -> None:
         [letter, answer] for letter, answer in zip("ABCDEFGH", PLAN.answers, strict=True)
     ]
     assert len(look("settings", None)) == len(CARD.toggle)
-    assert answer_to_look("take", CARD, PLAN, {}, None) is None
+    assert run_query("take", CARD, PLAN, {}, None) is None
 
 
 @pytest.mark.parametrize(
@@ -132,7 +132,7 @@ def test_answers_and_settings_are_listed_and_actions_are_not_handled() -> None:
         ("search order", "find order"),
     ],
 )
-def test_alias_prints_the_same_as_its_command(alias: str, command: str, batch: SeenBatch) -> None:
+def test_alias_prints_the_same_as_its_command(alias: str, command: str, batch: BatchObservation) -> None:
     assert look(alias, batch) == look(command, batch)
 
 
@@ -148,8 +148,13 @@ _TROUBLE = re.compile(
 )
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_no_setting_reveals_the_fault(card: Card) -> None:
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
+def test_no_setting_reveals_the_fault(card: IncidentSpec) -> None:
     """The trainee sees every setting, except those marked `staged`, which shape the fault."""
-    told = "\n".join(answer_to_look("settings", card, planned(card, cards(), 7, 2), card.toggles("broken"), None) or ())
+    told = "\n".join(
+        run_query(
+            "settings", card, plan_incident_drill(card, load_specs(), 7, 2), card.variant_settings("broken"), None
+        )
+        or ()
+    )
     assert not _TROUBLE.findall(told), told

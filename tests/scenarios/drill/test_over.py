@@ -7,16 +7,16 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load
 from scenarios.drill.console import COMPARISON
-from scenarios.drill.deeds import Deed
-from scenarios.drill.kinds import planned
-from scenarios.drill.scoring import Played
+from scenarios.drill.deeds import DrillAction
+from scenarios.drill.kinds import plan_drill
+from scenarios.drill.scoring import BatchResult
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.drill.test_scoring import log
 
 CARD = load("stale-lock-holder").card
-PLAN = replace(planned(CARD, 7, 2), releases=())
-UNTOUCHED = CARD.toggles("broken")
+PLAN = replace(plan_drill(CARD, 7, 2), releases=())
+UNTOUCHED = CARD.variant_settings("broken")
 
 
 def paged(verdicts: str) -> FakeSession:
@@ -37,8 +37,8 @@ def paged(verdicts: str) -> FakeSession:
 )
 def test_outcome_of_resolve(verdicts: str, counts: bool, told: str) -> None:
     shift = paged(verdicts)
-    shift.do(Deed("over"))
-    assert (shift.declared_over, shift.deeds[-1].effect) == (counts, told)
+    shift.perform(DrillAction("over"))
+    assert (shift.resolve_requested, shift.actions[-1].effect) == (counts, told)
 
 
 def test_pending_extra_batch_is_announced() -> None:
@@ -51,14 +51,14 @@ def test_pending_extra_batch_is_announced() -> None:
     ):
         if changed:
             shift.batches[2] = replace(shift.batches[2], toggles=UNTOUCHED | {"fencing": "on"})
-        shift.do(Deed("over"))
-        assert (shift.needs_comparison, shift.deeds[-1].effect) == (changed, told)
+        shift.perform(DrillAction("over"))
+        assert (shift.needs_comparison, shift.actions[-1].effect) == (changed, told)
 
 
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])
 async def test_last_batch_is_not_rerun_needlessly(declared: bool, played: int) -> None:
     shift = FakeSession(CARD, PLAN)
-    shift.driver.result = lambda batch: Played(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
+    shift.driver.result = lambda batch: BatchResult(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
     shift.journal.batches = [*log("..✖✓✓").batches]
     shift.console.resolve_requested = declared
     await shift._run_batch(PLAN.batches[-1])

@@ -5,18 +5,18 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import cards, load
-from scenarios.drill.deeds import Deed
-from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, planned
+from scenarios.catalog import load, load_specs
+from scenarios.drill.deeds import DrillAction
+from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, plan_incident_drill
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession
 
-CARDS = cards()
+CARDS = load_specs()
 SLUGS = [card.slug for card in CARDS]
 
 
 def plan(slug: str = "stale-lock-holder", seed: int = 7, level: int = 2, batches: int = 0) -> Plan:
-    return planned(load(slug).card, CARDS, seed, level, batches)
+    return plan_incident_drill(load(slug).card, CARDS, seed, level, batches)
 
 
 def test_plan_is_determined_by_the_seed() -> None:
@@ -54,8 +54,8 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
     card = load(slug).card
     harmless = [f"{toggle.name}={value}" for toggle in card.toggle for value in toggle.values if value != toggle.broken]
     for seed in range(20):
-        found = planned(card, CARDS, seed, level, harmless=harmless)
-        assert planned(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
+        found = plan_incident_drill(card, CARDS, seed, level, harmless=harmless)
+        assert plan_incident_drill(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
         quiet = sum(not batch.struck for batch in found.batches)
         assert {release.setting for release in found.releases} <= {*harmless}
         assert (
@@ -65,16 +65,16 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
         )
         first = quiet + 1 if card.drill.before == "cured" else 2
         assert all(first <= release.batch <= quiet + 1 for release in found.releases)
-        assert planned(card, CARDS, seed, level).answers == found.answers
+        assert plan_incident_drill(card, CARDS, seed, level).answers == found.answers
 
 
 def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None:
     card = load("stale-lock-holder").card
-    plan = replace(planned(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
+    plan = replace(plan_incident_drill(card, CARDS, 7, 2), releases=(Release(3, "ttl_ms=2000"),))
     shift = FakeSession(card, plan)
     found = []
     for shift.journal.current in plan.batches[1:4]:
-        found.append(shift.toggles["ttl_ms"])
+        found.append(shift.settings["ttl_ms"])
     assert found == ["1000", "2000", "2000"]
-    shift.do(Deed("set", "ttl_ms=500"))
-    assert shift.toggles["ttl_ms"] == "500"
+    shift.perform(DrillAction("set", "ttl_ms=500"))
+    assert shift.settings["ttl_ms"] == "500"

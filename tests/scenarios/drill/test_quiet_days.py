@@ -7,26 +7,26 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load_specs
 from scenarios.drill.incident_driver import baseline_omissions
-from scenarios.drill.kinds import planned
+from scenarios.drill.kinds import plan_drill
 from scenarios.records import Records
-from scenarios.verdict.figures import watched
+from scenarios.verdict.figures import replay_alerts
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
-COMPARING = [card for card in cards() if any(alert.against for alert in card.drill.alert)]
+COMPARING = [card for card in load_specs() if any(alert.against for alert in card.drill.alert)]
 # The baselines of these incidents have no faults, and also no rollout or burst.
-DOING_LESS = [card for card in cards() if card.fault and any(proc.calm for proc in card.proc)]
+DOING_LESS = [card for card in load_specs() if card.fault and any(proc.calm for proc in card.proc)]
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.parametrize("card", [pytest.param(card, id=card.slug) for card in (*COMPARING, *DOING_LESS)])
-def test_only_an_affected_batch_pages(card: Card, seed: int, real_runs: RealRuns) -> None:
-    seeds = [batch.seed for batch in planned(card, seed, 2).batches]
+def test_only_an_affected_batch_pages(card: IncidentSpec, seed: int, real_runs: RealRuns) -> None:
+    seeds = [batch.seed for batch in plan_drill(card, seed, 2).batches]
     before = "canonical" if card.drill.before == "cured" else "broken"
 
     def records(batch: int, variant: str, without: tuple[str, ...] = ()) -> Records:
@@ -34,21 +34,21 @@ def test_only_an_affected_batch_pages(card: Card, seed: int, real_runs: RealRuns
 
     first = records(0, before, baseline_omissions(card))
     plain = [replace(alert, against="") for alert in card.drill.alert]
-    usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in watched(plain, first)}
+    usual = {watch.alert.name: watch.value(first.ended_ns()) or 0 for watch in replay_alerts(plain, first)}
     batches = {
         "quiet": records(1, before, baseline_omissions(card)),
         "struck": records(2, "broken"),
         "cured": records(3, "canonical"),
     }
     fired = {
-        name: [watch.alert.name for watch in watched(card.drill.alert, of, usual) if watch.fired]
+        name: [watch.alert.name for watch in replay_alerts(card.drill.alert, of, usual) if watch.fired]
         for name, of in batches.items()
     }
     assert fired == {"quiet": [], "struck": [alert.name for alert in card.drill.alert], "cured": []}
 
 
 @pytest.mark.parametrize("card", COMPARING, ids=[card.slug for card in COMPARING])
-def test_drill_pages_the_trainee(card: Card, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_drill_pages_the_trainee(card: IncidentSpec, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     script = tmp_path / "nothing.txt"
     script.write_text("")

@@ -12,14 +12,14 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from scenarios.catalog import cards, load
+from scenarios.catalog import load, load_specs
 from scenarios.drill import history, plan
 from scenarios.drill.debrief import why_not
-from scenarios.drill.deeds import WrongDeed, read_deed, read_deeds
-from scenarios.drill.kinds import planned
+from scenarios.drill.deeds import InvalidAction, parse_action, parse_drill_script
+from scenarios.drill.kinds import plan_drill
 from scenarios.drill.lab import troubles
 from scenarios.drill.plan import Choice
-from scenarios.drill.scoring import scored
+from scenarios.drill.scoring import score_drill
 from tests.scenarios.rewording import card_from, reword, reworded_card, scramble, spec_of
 
 SLUG = "stale-lock-holder"
@@ -34,12 +34,12 @@ def reworded_drill(slug, seed, level, monkeypatch):
     monkeypatch.setattr(plan, "FALSE_ALARM", false_alarm)
     monkeypatch.setattr(troubles, "FALSE_ALARM", false_alarm)
     if slug != troubles.LAB:
-        return reworded_card(slug), plan.planned(
-            reworded_card(slug), [reworded_card(card.slug) for card in cards()], seed, level
+        return reworded_card(slug), plan.plan_incident_drill(
+            reworded_card(slug), [reworded_card(card.slug) for card in load_specs()], seed, level
         )
     for name, kind in list(troubles.KINDS.items()):
         monkeypatch.setitem(troubles.KINDS, name, replace(kind, one=scramble(kind.one), many=scramble(kind.many)))
-    return troubles.card(seed), troubles.planned(seed, level)
+    return troubles.build_spec(seed), troubles.plan_lab_drill(seed, level)
 
 
 def read_reworded(document, folder, change):
@@ -67,7 +67,7 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
         ]
         lines = [f"diagnose {selection}" for selection in (letter, choice.id, *unambiguous)]
         assert words in choice.formerly
-        assert [deed.answer_id for deed in read_deeds("\n".join(lines), "script", card, drill.choices)] == [
+        assert [deed.answer_id for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices)] == [
             choice.id
         ] * len(lines)
 
@@ -75,16 +75,16 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
 def test_script_prefers_former_wording_and_console_prefers_current_text():
     card = load(SLUG).card
     choices = (Choice("pause", "process pause", ("a slow holder",)), Choice("disk", "slow disk", ("a full disk",)))
-    assert read_deeds("diagnose slow", "script", card, choices)[0].answer_id == "pause"
-    assert read_deed("diagnose slow", card, choices).answer_id == "disk"
-    assert read_deeds("diagnose process", "script", card, choices)[0].answer_id == "pause"
-    assert read_deed("diagnose holder", card, choices).answer_id == "pause"
+    assert parse_drill_script("diagnose slow", "script", card, choices)[0].answer_id == "pause"
+    assert parse_action("diagnose slow", card, choices).answer_id == "disk"
+    assert parse_drill_script("diagnose process", "script", card, choices)[0].answer_id == "pause"
+    assert parse_action("diagnose holder", card, choices).answer_id == "pause"
 
 
 def test_ambiguous_words_at_the_console_are_not_resolved_by_a_former_wording():
     choices = (Choice("link", "slow link", ("slow",)), Choice("disk", "slow disk"))
-    with pytest.raises(WrongDeed):
-        read_deed("diagnose slow", load(SLUG).card, choices)
+    with pytest.raises(InvalidAction):
+        parse_action("diagnose slow", load(SLUG).card, choices)
 
 
 @pytest.mark.parametrize("path", SAVED, ids=lambda path: f"{path.parent.name}/{path.name}")
@@ -92,26 +92,26 @@ def test_released_drill_keeps_its_score_after_rewording(path, tmp_path):
     saved = history.read(path)
     spec = reworded_card(saved.log.plan.slug).drill
     assert saved.score.right
-    assert scored(saved.log, spec) == saved.score
+    assert score_drill(saved.log, spec) == saved.score
     reworded = read_reworded(json.loads(path.read_text()), tmp_path, scramble)
-    assert without_answer(scored(reworded.log, spec)) == without_answer(saved.score)
+    assert without_answer(score_drill(reworded.log, spec)) == without_answer(saved.score)
 
 
 @pytest.mark.parametrize(("answer", "points"), [("expired_lock", 15), ("client_retry", 0), ("false_alarm", 0)])
 def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points, tmp_path):
     card = load(SLUG).card
-    drill = planned(card, 7, 3)
+    drill = plan_drill(card, 7, 3)
     saved = history.read(SAVED[0])
-    deed = read_deed(f"diagnose {answer}", card, drill.choices)
+    deed = parse_action(f"diagnose {answer}", card, drill.choices)
     log = replace(
         saved.log,
         plan=drill,
         deeds=tuple(replace(one, deed=deed) if one.deed.verb == "diagnose" else one for one in saved.log.deeds),
     )
     reworded = read_reworded(json.loads(msgspec.json.encode(replace(saved, log=log))), tmp_path, lambda text: "same")
-    score = scored(reworded.log, reworded_card(SLUG).drill)
+    score = score_drill(reworded.log, reworded_card(SLUG).drill)
     assert (score.parts["diagnosis"], score.diagnosis_id) == (points, answer)
-    assert without_answer(score) == without_answer(scored(log, card.drill))
+    assert without_answer(score) == without_answer(score_drill(log, card.drill))
 
 
 @pytest.mark.parametrize("stored", ["client_retry", "the client retried after a time-out"])
@@ -140,7 +140,9 @@ def test_spec_with_right_and_wrong_keys_is_playable():
         "wrong": ["a retry (one worker)", "a failover: no change of role", "bad luck"],
     }
     card = card_from(spec)
-    drill = planned(card, 7, 1)
-    assert read_deed("diagnose paused", card, drill.choices).answer_id == drill.right_id
-    wrong = [read_deed(f"diagnose {words}", card, drill.choices).answer_id for words in ("retry", "failover", "luck")]
+    drill = plan_drill(card, 7, 1)
+    assert parse_action("diagnose paused", card, drill.choices).answer_id == drill.right_id
+    wrong = [
+        parse_action(f"diagnose {words}", card, drill.choices).answer_id for words in ("retry", "failover", "luck")
+    ]
     assert [why_not(card, answer) for answer in wrong] == ["one worker", "no change of role", ""]

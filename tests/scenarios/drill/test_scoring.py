@@ -5,24 +5,24 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.card.view import KINDS
-from scenarios.catalog import cards, load
-from scenarios.drill.deeds import Deed, processes_of
+from scenarios.catalog import load, load_specs
+from scenarios.drill.deeds import DrillAction, visible_processes
 from scenarios.drill.plan import Batch, Plan
-from scenarios.drill.scoring import HINT_COSTS, Done, Log, Played, Score, scored, state_of
+from scenarios.drill.scoring import HINT_COST, ActionRecord, BatchResult, DrillLog, Score, describe_batch, score_drill
 from scenarios.records.outcome import AlertFired
 
 DRILL = load("stale-lock-holder").card.drill  # target times: 20 s to acknowledge, 40 s to recover
 BEAT_S = 20.0
 
 
-def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> Log:
+def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> DrillLog:
     """Build a log with one character per batch: `.` baseline, `✖` 10 violations, `2` 20, `✓` clean, `!` error."""
     counts = {"✖": 10, "2": 20}
     named = {"✖": "FAIL", "2": "FAIL", "!": "ERROR"}
     batches = tuple(
-        Played(
+        BatchResult(
             k,
             sign != ".",
             k * BEAT_S,
@@ -35,7 +35,7 @@ def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> 
         )
         for k, sign in enumerate(verdicts)
     )
-    done = tuple(Done(page_s + at_s, Deed(verb, what)) for at_s, verb, what in deeds)
+    done = tuple(ActionRecord(page_s + at_s, DrillAction(verb, what)) for at_s, verb, what in deeds)
     plan = Plan(
         "stale-lock-holder",
         7,
@@ -45,14 +45,14 @@ def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> 
         "right",
     )
     alerts = (AlertFired("PaidMoreThanOnce", page_s, 10, ""),) if set(verdicts) & set(counts) else ()
-    return Log(plan, batches, done, alerts, untouched=10)
+    return DrillLog(plan, batches, done, alerts, untouched=10)
 
 
 CURE = ((6, "take", ""), (12, "pin", "history/w1"), (15, "diagnose", "right"), (25, "set", "fencing=on"))
 
 
 def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
-    return scored(log(verdicts, *deeds), DRILL)
+    return score_drill(log(verdicts, *deeds), DRILL)
 
 
 def test_no_action_scores_zero() -> None:
@@ -99,7 +99,7 @@ def test_the_last_diagnosis_counts() -> None:
 
 def test_each_hint_costs_points() -> None:
     hints = ((27, "hint", "who slept?"), (28, "hint", "and who did not?"))
-    assert (score("..✖✖✓✓", *CURE, *hints).total, score("..✖✖✓✓", *CURE, *hints).hints) == (100 - 2 * HINT_COSTS, 2)
+    assert (score("..✖✖✓✓", *CURE, *hints).total, score("..✖✖✓✓", *CURE, *hints).hints) == (100 - 2 * HINT_COST, 2)
     assert score("..✖✖✖✖✖✖", *hints).total == 0
 
 
@@ -116,8 +116,8 @@ def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
 def test_overloaded_batch_is_ignored_whatever_its_verdict() -> None:
     played = log("..✖✖✓✓", *CURE)
     busy = tuple(replace(batch, busy=batch.number in (2, 3, 4)) for batch in played.batches)
-    assert "3 of 6 batches" in scored(replace(played, batches=busy), DRILL).unscored
-    assert state_of(busy[3]) == "not scored (host overloaded)"
+    assert "3 of 6 batches" in score_drill(replace(played, batches=busy), DRILL).unscored
+    assert describe_batch(busy[3]) == "not scored (host overloaded)"
 
 
 def test_drill_without_an_incident_has_no_score() -> None:
@@ -131,24 +131,24 @@ def test_vacuous_batch_with_violations_is_not_clean() -> None:
 
 def test_scoring_is_deterministic() -> None:
     found = log("..✖✖✓✓", *CURE)
-    assert scored(found, DRILL) == scored(replace(found), DRILL)
+    assert score_drill(found, DRILL) == score_drill(replace(found), DRILL)
 
 
 def test_stopping_the_workload_is_not_a_fix() -> None:
     """Without requests there are no violations, so the oracle alone would call the batch clean."""
     cured = log("..✖✖✓✓", *CURE)
     stopped = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.2) for batch in cured.batches[4:])))
-    assert [batch.unharmed for batch in stopped.batches[4:]] == [True, True]
-    assert scored(cured, DRILL).recovered
-    found = scored(stopped, DRILL)
+    assert [batch.no_impact for batch in stopped.batches[4:]] == [True, True]
+    assert score_drill(cured, DRILL).recovered
+    found = score_drill(stopped, DRILL)
     assert (found.recovered, found.harm.share) == (False, 0.8)
-    assert state_of(stopped.batches[-1]) == "no violations, but only 20% of requests served"
+    assert describe_batch(stopped.batches[-1]) == "no violations, but only 20% of requests served"
 
 
 def test_slightly_lower_throughput_still_counts_as_a_fix() -> None:
     cured = log("..✖✖✓✓", *CURE)
     slower = replace(cured, batches=(*cured.batches[:4], *(replace(batch, served=0.92) for batch in cured.batches[4:])))
-    assert scored(slower, DRILL) == scored(cured, DRILL)
+    assert score_drill(slower, DRILL) == score_drill(cured, DRILL)
 
 
 def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
@@ -156,14 +156,14 @@ def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
     stopped = replace(
         stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
     )
-    found = scored(stopped, DRILL)
+    found = score_drill(stopped, DRILL)
     assert (found.harm.share, found.recovered, found.total) == (0.7, False, 14)
 
 
-@pytest.mark.parametrize("card", [card for card in cards() if card.drill.shown_by], ids=lambda card: card.slug)
-def test_evidence_names_existing_processes(card: Card) -> None:
+@pytest.mark.parametrize("card", [card for card in load_specs() if card.drill.shown_by], ids=lambda card: card.slug)
+def test_evidence_names_existing_processes(card: IncidentSpec) -> None:
     """The trainee could not collect evidence from a process that does not exist."""
     for file in card.drill.shown_by:
         folder, _, begins = file.partition("/")
         assert folder in KINDS
-        assert any(process.startswith(begins) for process in processes_of(card)), file
+        assert any(process.startswith(begins) for process in visible_processes(card)), file

@@ -6,15 +6,17 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.catalog import cards, load
-from scenarios.drill.plan import planned
+from scenarios.catalog import load, load_specs
+from scenarios.drill.plan import plan_incident_drill
 from tests.scenarios.faultline_runs import faultline
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
 SLUG = "stale-lock-holder"
 # A seed with only two baseline batches, which take as long as the others.
-SEED = next(seed for seed in range(100) if planned(load(SLUG).card, cards(), seed, 2).batches[2].struck)
+SEED = next(
+    seed for seed in range(100) if plan_incident_drill(load(SLUG).card, load_specs(), seed, 2).batches[2].struck
+)
 OPTIONS = ("--seed", str(SEED), "--scale", "0.5", "--json")
 
 

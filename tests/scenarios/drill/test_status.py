@@ -3,37 +3,37 @@
 from __future__ import annotations
 
 from scenarios.catalog import load
-from scenarios.drill.deeds import read_deed, read_deeds
-from scenarios.drill.kinds import planned
+from scenarios.drill.deeds import parse_action, parse_drill_script
+from scenarios.drill.kinds import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli.drill import _execute_command
 
 CARD = load("stale-lock-holder").card
-PLAN = planned(CARD, 7, 2)
+PLAN = plan_drill(CARD, 7, 2)
 ALERT = AlertFired("DuplicateCharges", 0.0, 10, "")
 
 
 def test_status_reports_the_page_and_is_not_recorded() -> None:
     shift = FakeSession(CARD, PLAN)
-    status = read_deed("status", CARD, PLAN.choices)
-    assert shift.do(status).endswith("no alerts")
+    status = parse_action("status", CARD, PLAN.choices)
+    assert shift.perform(status).endswith("no alerts")
     shift.journal.page(ALERT)
-    assert shift.do(status).endswith("DuplicateCharges, not acknowledged")
-    shift.do(read_deed("ack", CARD, PLAN.choices))
-    assert shift.do(status).endswith("DuplicateCharges, acknowledged")
-    assert [done.deed.verb for done in shift.deeds] == ["take"]
+    assert shift.perform(status).endswith("DuplicateCharges, not acknowledged")
+    shift.perform(parse_action("ack", CARD, PLAN.choices))
+    assert shift.perform(status).endswith("DuplicateCharges, acknowledged")
+    assert [done.deed.verb for done in shift.actions] == ["take"]
 
 
 async def test_script_reports_standard_commands_and_stores_released_verbs() -> None:
     reported: list[str] = []
-    script = read_deeds("acknowledge\nmitigate fencing on\nstatus\nresolve", "script", CARD, PLAN.choices)
+    script = parse_drill_script("acknowledge\nmitigate fencing on\nstatus\nresolve", "script", CARD, PLAN.choices)
     shift = FakeSession(CARD, PLAN, script, listener=reported.append)
     shift.journal.page(ALERT)
     await shift._run_script()
     assert [text.split()[0] for text in reported if text != shift.status] == ["PAGE", "ack", "mitigate", "resolve"]
     assert shift.status in reported
-    assert [done.deed.verb for done in shift.deeds] == ["take", "set", "over"]
+    assert [done.deed.verb for done in shift.actions] == ["take", "set", "over"]
 
 
 def test_text_prompt_prints_the_status_and_asks_for_a_summary_on_resolve() -> None:

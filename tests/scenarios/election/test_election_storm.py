@@ -34,7 +34,7 @@ async def test_fixing_the_timeouts_manually_ends_the_storm(tmp_path: Path) -> No
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5), str(tmp_path)))
     run = await watch(session, lambda run: any(fault.do == "slow" and fault.ms == 10_000 for fault in run.faults))
     for order in ("set election_ms 300", "set spread wide", "set heartbeat T/3"):
-        session.ask(order)
+        session.submit(order)
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None

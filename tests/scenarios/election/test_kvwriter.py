@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from cluster.backends.etcd.port import KeyValue, Refused
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.election.election_storm.kvwriter import Writer
 from scenarios.kit.history import History
 from scenarios.records import Records
@@ -47,14 +47,14 @@ OPERATIONS = [
 
 
 async def test_every_outcome_has_its_record(tmp_path: Path) -> None:
-    store = Store(None, None, Undecided("no answer"), Refused("nobody serves"), Refused("nobody serves"))
+    store = Store(None, None, OutcomeUnknown("no answer"), Refused("nobody serves"), Refused("nobody serves"))
     process: Any = SimpleNamespace(
         name="w1",
         args={"operations": OPERATIONS, "every_ms": 0.0},
         key_prefix="run:",
         history=History("w1", tmp_path / "history" / "w1.jsonl"),
     )
-    await Writer(process, store).work()  # type: ignore[arg-type]
+    await Writer(process, store).run()  # type: ignore[arg-type]
     assert store.asked == [
         ("put", "run:a", "w1-1"),
         ("get", "run:a"),

@@ -9,7 +9,7 @@ from typing import Any, cast
 from scenarios.election.stale_lock_holder.payworker import Worker
 from scenarios.kit.calls import OK, Answer, Caller
 from scenarios.kit.process import Process
-from tests.scenarios.lived import Lived
+from tests.scenarios.lived import FakeProcess
 
 ORDERS = [{"id": f"order-{number}", "cents": 1} for number in range(3)]
 
@@ -36,7 +36,7 @@ class Answers:
         return Answer(0, OK, {})
 
 
-class HeldBack(Lived):
+class HeldBack(FakeProcess):
     """Blocks each charge until all others are ready, like the incident's failpoint."""
 
     def __init__(self, *args: Any) -> None:
@@ -52,6 +52,6 @@ async def test_order_without_a_lock_retries_independently_of_the_others(tmp_path
         args = {"orders": ORDERS, "ttl_ms": 1_000.0, "poll_ms": 1.0, "watchdog": "off", "check_before_write": "off"}
         process, locks = HeldBack(tmp_path, args, tasks), Locks()
         answers = cast(Caller, Answers())
-        await Worker(cast(Process, process), cast(Any, locks), answers, answers).work()
+        await Worker(cast(Process, process), cast(Any, locks), answers, answers).run()
     assert locks.asked == ["order-0", "order-1", "order-2", "order-2"]
     assert [event for event, _ in process.traced].count("lock.released") == len(ORDERS)

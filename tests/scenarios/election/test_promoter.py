@@ -10,7 +10,7 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.election.split_brain_scheduler.promoter import Promoter
 from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
@@ -54,7 +54,7 @@ async def pair(tmp_path: Path) -> AsyncIterator[Pair]:
 
 
 async def _is_primary(url: str) -> bool:
-    port = RedisPort(url)
+    port = RedisClient(url)
     try:
         return await port.primary()
     finally:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.redis.client import RedisPort
-from scenarios.election.split_brain_scheduler.redis_duty import NoPrimary, RedisDuty
+from cluster.backends.redis.client import RedisClient
+from scenarios.election.split_brain_scheduler.redis_duty import NoPrimary, RedisLeaderStore
 from tests.cluster.backends.redis.pairs import Pair
 
 pytestmark = pytest.mark.processes
@@ -27,11 +27,11 @@ async def urls(tmp_path: Path) -> AsyncIterator[tuple[str, ...]]:
 
 
 @pytest.fixture
-async def duty() -> AsyncIterator[Callable[..., RedisDuty]]:
-    made: list[RedisDuty] = []
+async def duty() -> AsyncIterator[Callable[..., RedisLeaderStore]]:
+    made: list[RedisLeaderStore] = []
 
-    def make(*urls: str, replicated: bool = False) -> RedisDuty:
-        made.append(RedisDuty(urls, "run:", "duty", replicated=replicated))
+    def make(*urls: str, replicated: bool = False) -> RedisLeaderStore:
+        made.append(RedisLeaderStore(urls, "run:", "duty", replicated=replicated))
         return made[-1]
 
     yield make
@@ -39,7 +39,9 @@ async def duty() -> AsyncIterator[Callable[..., RedisDuty]]:
         await one.close()
 
 
-async def test_lock_is_exclusive_and_job_log_is_shared(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
+async def test_lock_is_exclusive_and_job_log_is_shared(
+    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+) -> None:
     # the order of servers does not matter, since the replica reports its role
     first, second = duty(*urls), duty(*reversed(urls))
     assert await first.acquire("s1", LONG_MS) == 1
@@ -53,10 +55,12 @@ async def test_lock_is_exclusive_and_job_log_is_shared(urls: tuple[str, ...], du
     assert await second.acquire("s2", LONG_MS) == 2
 
 
-async def test_two_primaries_hand_out_the_same_token(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
+async def test_two_primaries_hand_out_the_same_token(
+    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+) -> None:
     # Wait for replication, so that the rest of the test depends on the partition and not on lag.
     assert await duty(*urls, replicated=True).acquire("s1", 1) == 1
-    replica = RedisPort(urls[1])
+    replica = RedisClient(urls[1])
     await replica.promote()
     await replica.close()
     here, there = duty(urls[0], NOBODY), duty(NOBODY, urls[1])
@@ -69,8 +73,10 @@ async def test_two_primaries_hand_out_the_same_token(urls: tuple[str, ...], duty
     assert (await here.holder(), await there.holder()) == ("s2", "s3")
 
 
-async def test_lock_is_released_if_replication_times_out(urls: tuple[str, ...], duty: Callable[..., RedisDuty]) -> None:
-    replica = RedisPort(urls[1])
+async def test_lock_is_released_if_replication_times_out(
+    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+) -> None:
+    replica = RedisClient(urls[1])
     await replica.promote()
     await replica.close()
     careful = duty(urls[0], replicated=True)
@@ -78,6 +84,6 @@ async def test_lock_is_released_if_replication_times_out(urls: tuple[str, ...], 
     assert await careful.holder() is None
 
 
-async def test_request_fails_without_a_primary(duty: Callable[..., RedisDuty]) -> None:
+async def test_request_fails_without_a_primary(duty: Callable[..., RedisLeaderStore]) -> None:
     with pytest.raises(NoPrimary):
         await duty(NOBODY).acquire("s1", LONG_MS)

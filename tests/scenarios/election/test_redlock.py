@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import EnvironmentFailed
 from cluster.processes import ports
 from scenarios.election.stale_lock_holder.redlock import NO_TOKEN, Redlock
@@ -48,8 +48,8 @@ def servers(tmp_path: Path, processes: list[subprocess.Popen[bytes]]) -> Iterato
 @pytest.fixture
 async def locks(servers: list[embedded.Server]) -> AsyncIterator[list[RedisLock]]:
     async with asyncio.timeout(20):
-        await asyncio.gather(*map(embedded.answers, servers))
-    redis = [RedisPort(server.url) for server in servers]
+        await asyncio.gather(*map(embedded.wait_for_server, servers))
+    redis = [RedisClient(server.url) for server in servers]
     yield [RedisLock(port, "run:") for port in redis]
     for port in redis:
         await port.close()

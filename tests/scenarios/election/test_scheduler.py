@@ -10,7 +10,7 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.election.split_brain_scheduler.mailer import Mailer
 from scenarios.election.split_brain_scheduler.scheduler import Scheduler
 from scenarios.kit.calls import Answer, Caller
@@ -37,7 +37,7 @@ class PlainDuty:
 
     async def holder(self) -> str | None:
         if self.silent:
-            raise Undecided("no answer")
+            raise OutcomeUnknown("no answer")
         return self.on_duty
 
     async def record(self, entry: str) -> None:

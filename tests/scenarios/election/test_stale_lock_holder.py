@@ -16,7 +16,7 @@ from scenarios.catalog import load
 from scenarios.election.stale_lock_holder import oracle
 from scenarios.records.reader import Line
 from tests.cluster.backends.etcd.real import etcd_running, needs_etcd
-from tests.cluster.supervisor.labs import Watched, children_of, state_of, zygote_of
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, state_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT, faultline
 from tests.scenarios.real_runs import RealRuns
 
@@ -118,7 +118,7 @@ def test_terminated_runner_leaves_nothing_behind(
         assert list(incidents.iterdir())
         assert len(below) >= least
         assert "T" in map(state_of, below)
-        with closing(Watched([*children_of(runner.pid), *below])) as family:
+        with closing(ProcessWatcher([*children_of(runner.pid), *below])) as family:
             runner.send_signal(signum)
             assert family.still_there() == []
         assert list(incidents.iterdir()) == []

@@ -7,19 +7,19 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from cluster.commands import parse
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.faults.plan import LinkFault
 from scenarios.card.faults import Fault
-from scenarios.card.links import Pair, Rule
-from scenarios.faults.links_by_hand import LinksByHand
+from scenarios.card.links import LinkRule, Pair
+from scenarios.faults.links_by_hand import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.kit.calls import Call
-from scenarios.kit.proxy_answers import AnswerFaults
+from scenarios.kit.proxy_answers import ResponseFaults
 from scenarios.lines import LineFile
 from scenarios.records import Records
 
 WAY = ("checkout", "payd")
-RUN = of_run(WAY, {})
+RUN = incident_dialect(WAY, {})
 
 
 class Proxy:
@@ -27,10 +27,10 @@ class Proxy:
     pairs = frozenset({WAY, WAY[::-1]})
 
     def __init__(self) -> None:
-        self.rules: dict[Pair, Rule] = {}
+        self.rules: dict[Pair, LinkRule] = {}
         self.version = 0
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self.version, self.rules = version, dict(rules)
 
 
@@ -45,26 +45,26 @@ class Run:
             lambda name, signum: self.signals.append((name, signum)), lambda _name: True, (self.proxy,)
         )
         self.timeline = Timeline(faults, {}, 1.0, LineFile(root / "faults.jsonl"), actuators)
-        self.hand = LinksByHand(
-            self.timeline.links, self.timeline.adopt, lambda word: (word,), frozenset(), frozenset({WAY})
+        self.hand = ManualLinkFaults(
+            self.timeline.links, self.timeline.create_manual_step, lambda word: (word,), frozenset(), frozenset({WAY})
         )
-        self.answer_faults = AnswerFaults()
+        self.answer_faults = ResponseFaults()
 
     def obey(self, text: str) -> str:
-        said = self.hand.obey(parse(text, RUN))
+        said = self.hand.execute(parse(text, RUN))
         self.applied()
         return said
 
     def applied(self) -> None:
         self.timeline.applied("x1", self.proxy.version)
-        self.answer_faults.obey(self.proxy.rules.get(WAY, Rule(LinkFault(*WAY))).answers)
+        self.answer_faults.set_faults(self.proxy.rules.get(WAY, LinkRule(LinkFault(*WAY))).answers)
 
     def call(self, number: int, **args: str) -> float | None:
         """Return how long the call's response is held: 0 if it is dropped, None if it passes."""
         caught = self.answer_faults.claim(Call(number, "charge", args))
         if caught is None:
             return None
-        self.timeline.caught(caught.fault.step, caught.value)
+        self.timeline.on_response_fault(caught.fault.step, caught.value)
         self.applied()
         return caught.fault.hold_ms or 0.0
 
@@ -118,13 +118,13 @@ async def test_heal_ends_a_fault_before_its_hit_count(tmp_path: Path) -> None:
 async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp_path: Path) -> None:
     run = Run(tmp_path)
     for _ in range(3):
-        run.timeline.heard("pay.before", "w1")
-    arm = run.timeline.arm_by_hand("pay.before", "w1", "pause", 2_000.0)
+        run.timeline.on_trace_event("pay.before", "w1")
+    arm = run.timeline.arm_manually("pay.before", "w1", "pause", 2_000.0)
     assert (arm.failpoint, arm.action, arm.nth, arm.ms) == ("pay.before", "pause", 1, 2_000.0)
     assert run.timeline.arms("w1") == [arm]  # armed again if the process restarts first
     assert run.told == []  # armed, but not yet in effect
-    run.timeline.heard("pay.before", "w1")
-    run.timeline.acting("w1", arm.step, "")
+    run.timeline.on_trace_event("pay.before", "w1")
+    run.timeline.on_failpoint("w1", arm.step, "")
     assert run.signals == []  # the process stops itself
     run.timeline.processes.stopped("w1", 7)
     assert run.told == [("landed", "pause", -1)]
@@ -134,6 +134,6 @@ async def test_armed_failpoint_takes_effect_when_the_kernel_reports_the_stop(tmp
 
 async def test_a_delay_by_hand_marks_the_run_as_changed(tmp_path: Path) -> None:
     run = Run(tmp_path)
-    arm = run.timeline.arm_by_hand("pay.before", "w1", "delay", 80.0)
-    run.timeline.acting("w1", arm.step, "")
+    arm = run.timeline.arm_manually("pay.before", "w1", "delay", 80.0)
+    run.timeline.on_failpoint("w1", arm.step, "")
     assert Records(tmp_path).by_hand() == ("delay w1",)

@@ -29,9 +29,9 @@ async def test_kill_at_a_failpoint_stops_the_process_and_kills_it_if_approved(tm
     kernel = Kernel()
     timeline, asked, steps = asking(kernel, tmp_path, KILLS[0])
     assert [(arm.action, arm.nth) for arm in timeline.arms("r")] == [("pause", 2)]
-    timeline.acting("r", 0, "")
+    timeline.on_failpoint("r", 0, "")
     assert (asked, kernel.signals) == ([(["kill r"], "r")], [])
-    timeline.happen(steps[0], "r")
+    timeline.approve(steps[0], "r")
     assert kernel.signals == [("r", signal.SIGKILL)]
     timeline.processes.exited("r", -signal.SIGKILL, 7)
     assert phases(tmp_path) == [(0, "landed")]
@@ -42,20 +42,20 @@ def test_simultaneous_faults_share_one_prompt(tmp_path: Path) -> None:
     timeline, asked, steps = asking(
         Kernel(), tmp_path, *both, Fault(on="trace:emptied@w1", do="pause", target="w1", ms=5)
     )
-    timeline.heard("filled", "w1")
+    timeline.on_trace_event("filled", "w1")
     assert asked == [(["pause w1", "pause w2"], "")]
-    assert timeline.coming
+    assert timeline.pending
     timeline.skip_steps(steps)
-    assert timeline.coming == set()  # the run does not wait for declined faults
+    assert timeline.pending == set()  # the run does not wait for declined faults
 
 
 def test_pause_target_is_known_before_the_kernel_reports_the_stop(tmp_path: Path) -> None:
     """The target is already frozen with the other processes, and must not resume with them."""
     timeline, _, steps = asking(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
-    timeline.heard("filled", "w1")
-    assert timeline.processes.paused_processes == frozenset()
-    timeline.happen(steps[0])
-    assert timeline.processes.paused_processes == {"w2"}
+    timeline.on_trace_event("filled", "w1")
+    assert timeline.processes.pending_pauses == frozenset()
+    timeline.approve(steps[0])
+    assert timeline.processes.pending_pauses == {"w2"}
 
 
 def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) -> None:
@@ -66,6 +66,6 @@ def test_delay_is_prompted_before_the_workload_and_then_armed(tmp_path: Path) ->
     assert timeline.arms("r") == []
     timeline.set_up()
     assert asked == [(["delay r"], "")]
-    timeline.happen(steps[0])
+    timeline.approve(steps[0])
     assert armed == [("r", Arm("pay.in_flight", "delay", ms=900.0, field="payment", left={"p-1": 1}))]
     assert timeline.arms("r") == [armed[0][1]]  # also after a restart

@@ -9,16 +9,16 @@ from pathlib import Path
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault
-from scenarios.faults.by_hand import VERBS, ByHand
-from scenarios.faults.links_by_hand import LinksByHand
+from scenarios.faults.by_hand import VERBS, ManualFaults
+from scenarios.faults.links_by_hand import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.lines import LineFile
 from scenarios.records import Records
 
-RUN = of_run(("w1", "w2"), {"fencing": ("off", "on")}, (), ("w1", "w2"))
+RUN = incident_dialect(("w1", "w2"), {"fencing": ("off", "on")}, (), ("w1", "w2"))
 
 
 class Run:
@@ -31,8 +31,10 @@ class Run:
         actuators = Actuators(self._ask, lambda name: self._ask(name, "start"))
         self.timeline = Timeline(faults, {}, 1.0, LineFile(root / "faults.jsonl"), actuators)
         self.kernel = self.timeline.processes
-        links = LinksByHand(self.timeline.links, self.timeline.adopt, lambda word: (word,), frozenset(), frozenset())
-        self.hand = ByHand(self.timeline, links, ("w1", "w2"), self._ask, self._ask)
+        links = ManualLinkFaults(
+            self.timeline.links, self.timeline.create_manual_step, lambda word: (word,), frozenset(), frozenset()
+        )
+        self.hand = ManualFaults(self.timeline, links, ("w1", "w2"), self._ask, self._ask)
         for name in ("w1", "w2"):
             self.kernel.started(name, 0)
 
@@ -47,7 +49,7 @@ class Run:
         await self.bell.wait()
 
     def obey(self, text: str) -> str:
-        return self.hand.obey(parse(text, RUN))
+        return self.hand.execute(parse(text, RUN))
 
     @property
     def told(self) -> list[tuple[str, str, str, int]]:
@@ -105,7 +107,7 @@ async def test_planned_kill_outlasts_a_manual_crash(tmp_path: Path) -> None:
     run.obey("crash w1 w2 1ms")
     for name in ("w1", "w2"):
         run.kernel.exited(name, -signal.SIGKILL, 5)
-    run.timeline.heard("a", "w2")
+    run.timeline.on_trace_event("a", "w2")
     await run.undone()
     assert run.asked[2:] == [("w2", "start")]
     run.obey("restart w1")
@@ -117,7 +119,7 @@ async def test_planned_restart_starts_a_manually_crashed_process(tmp_path: Path)
     run = Run(tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", ms=1))
     run.obey("crash w1")
     run.kernel.exited("w1", -signal.SIGKILL, 5)
-    run.timeline.heard("a", "w2")
+    run.timeline.on_trace_event("a", "w2")
     await run.undone()
     assert run.asked == [("w1", signal.SIGKILL), ("w1", "start")]
 
@@ -127,7 +129,7 @@ async def test_planned_pause_holds_a_manually_paused_process(tmp_path: Path) -> 
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
     run.obey("pause w1 1ms")
     run.kernel.stopped("w1", 5)
-    run.timeline.heard("a", "w2")
+    run.timeline.on_trace_event("a", "w2")
     ended = asyncio.Event()
     asyncio.get_running_loop().call_later(0.005, ended.set)
     await ended.wait()  # timers run in the order of their times
@@ -149,7 +151,7 @@ def test_reports_of_other_faults_are_ignored(tmp_path: Path) -> None:
 async def test_external_stop_counts_as_a_manual_fault(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert not run.kernel.stopped("w1", 5)
-    run.hand.found_stopped("w1", 5)
+    run.hand.record_external_stop("w1", 5)
     run.obey("heal w1")
     run.kernel.continued("w1", 7)
     assert run.told == [("landed", "pause", "w1", 5_000), ("ended", "pause", "w1", 7_000)]
@@ -157,7 +159,7 @@ async def test_external_stop_counts_as_a_manual_fault(tmp_path: Path) -> None:
 
 async def test_healing_a_planned_pause_counts_as_a_manual_change(tmp_path: Path) -> None:
     run = Run(tmp_path, Fault(on="trace:a@w2", do="pause", target="w1", ms=60_000))
-    run.timeline.heard("a", "w2")
+    run.timeline.on_trace_event("a", "w2")
     run.kernel.stopped("w1", 5)
     assert run.obey("heal") == "heal w1"
     run.kernel.continued("w1", 7)

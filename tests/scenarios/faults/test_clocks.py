@@ -33,7 +33,7 @@ def test_skew_takes_effect_when_confirmed_and_overlapping_skews_add_up(tmp_path:
     end()
     clocks.skewed("w1", 2_000)
     assert told == [("w1", 2_000), ("w1", 1_500), ("w1", 2_000)]
-    clocks.welcome("w1")  # after a restart
+    clocks.resync("w1")  # after a restart
     assert told[-1] == ("w1", 2_000)
     assert '"phase":"ended"' in (tmp_path / "faults.jsonl").read_text()
 
@@ -50,10 +50,10 @@ def test_manual_skew_is_one_step_and_heal_ends_it(tmp_path: Path) -> None:
             **{"on": None, "at_ms": None, "after_ms": 0, "ms": None, "delay_ms": 0, "jitter_ms": 0, **numbers},
         )
 
-    assert clocks.obey(Skew(targets=("w1",), skew_us=-500_000), adopt, {"w1"}) == "skew w1 -500ms"
+    assert clocks.execute(Skew(targets=("w1",), skew_us=-500_000), adopt, {"w1"}) == "skew w1 -500ms"
     clocks.skewed("w1", -500)
     with pytest.raises(UsageError, match="cannot skew db1"):
-        clocks.obey(Skew(targets=("db1",), skew_us=1), adopt, {"w1"})
+        clocks.execute(Skew(targets=("db1",), skew_us=1), adopt, {"w1"})
     assert clocks.heal(("w2",)) == ""
     assert clocks.heal(()) == "heal w1"
     assert told == [("w1", -500), ("w1", 0)]

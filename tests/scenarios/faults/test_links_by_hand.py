@@ -8,27 +8,27 @@ from pathlib import Path
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault
-from scenarios.card.links import Pair, Rule
+from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.links import LinkFaults
-from scenarios.faults.links_by_hand import LinksByHand
-from scenarios.faults.log import BY_HAND, FaultLog, Step
+from scenarios.faults.links_by_hand import ManualLinkFaults
+from scenarios.faults.log import MANUAL_INDEX, FaultLog, Step
 from scenarios.lines import LineFile
 from scenarios.records import Records
 
-RUN = of_run(("w1", "w2", "payd", "redis"), {})
+RUN = incident_dialect(("w1", "w2", "payd", "redis"), {})
 
 
 class Edge:
     def __init__(self, name: str, *ends: str) -> None:
         self.name = name
         self.pairs = frozenset({(ends[0], ends[1]), (ends[1], ends[0])})
-        self.rules: dict[Pair, Rule] = {}
+        self.rules: dict[Pair, LinkRule] = {}
         self.version = 0
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self.version, self.rules = version, dict(rules)
 
 
@@ -39,19 +39,19 @@ class Run:
         self.root = root
         self.calls, self.bytes = Edge("x1", "w1", "payd"), Edge("x2", "w1", "redis")
         self.edges = LinkFaults(FaultLog(LineFile(root / "faults.jsonl")), (self.calls, self.bytes), self._later)
-        self.hand = LinksByHand(
+        self.hand = ManualLinkFaults(
             self.edges, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")})
         )
         self.later: list[Callable[[], None]] = []
 
     def _adopt(self, fault: Fault, ms: float | None, delay_ms: float, jitter_ms: float) -> Step:
-        return Step(BY_HAND, fault, None, None, 0.0, ms, delay_ms, jitter_ms)
+        return Step(MANUAL_INDEX, fault, None, None, 0.0, ms, delay_ms, jitter_ms)
 
     def _later(self, _ms: float, do: Callable[[], None]) -> None:
         self.later.append(do)
 
     def obey(self, text: str) -> str:
-        said = self.hand.obey(parse(text, RUN))
+        said = self.hand.execute(parse(text, RUN))
         for edge in (self.calls, self.bytes):
             self.edges.applied(edge.name, edge.version, 1)
         return said
@@ -105,13 +105,13 @@ def test_faults_compose_and_end_independently(tmp_path: Path) -> None:
 def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     """The proxy was down when the second partition began."""
     run = Run(tmp_path)
-    run.edges.welcome("x1")
+    run.edges.resync("x1")
     assert run.calls.version == 0  # nothing to send at its first start
     run.obey("cut w1 > payd")
     run.calls.rules = {}
-    run.hand.obey(parse("cut payd > w1", RUN))
+    run.hand.execute(parse("cut payd > w1", RUN))
     run.calls.rules = {}
-    run.edges.welcome("x1")
+    run.edges.resync("x1")
     assert run.calls.rules.keys() == run.calls.pairs
     run.edges.applied("x1", run.calls.version, 1)
     assert run.told == [("landed", "cut", "w1 > payd"), ("landed", "cut", "payd > w1")]
@@ -150,7 +150,9 @@ def test_active_faults_end_with_the_run(tmp_path: Path) -> None:
     run = Run(tmp_path)
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
     edges = LinkFaults(log, (run.calls,), run._later)
-    LinksByHand(edges, run._adopt, lambda word: (word,), frozenset(), frozenset()).obey(parse("cut w1 | payd", RUN))
+    ManualLinkFaults(edges, run._adopt, lambda word: (word,), frozenset(), frozenset()).execute(
+        parse("cut w1 | payd", RUN)
+    )
     edges.applied("x1", 1, 1)
     log.close(2)
     assert [phase for phase, _, _ in run.told] == ["landed", "ended"]

@@ -12,7 +12,7 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.card.faults import Fault
-from scenarios.card.links import Pair, Rule
+from scenarios.card.links import LinkRule, Pair
 from scenarios.faults.log import comparable_log
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.lines import LineFile
@@ -54,10 +54,10 @@ class Edge:
     pairs = frozenset({("w1", "redis"), ("redis", "w1")})
 
     def __init__(self) -> None:
-        self.told: list[tuple[int, dict[Pair, Rule]]] = []
+        self.told: list[tuple[int, dict[Pair, LinkRule]]] = []
         self.healed = asyncio.Event()
 
-    def apply(self, version: int, rules: Mapping[Pair, Rule]) -> None:
+    def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
         self.told.append((version, dict(rules)))
         if not rules:
             self.healed.set()
@@ -85,8 +85,8 @@ async def test_a_step_at_a_failpoint_is_armed_and_undone(tmp_path: Path) -> None
     assert timeline.arms("w1") == [Arm("pay.before", "pause", nth=3, hold=True, ms=10.0)]
     assert timeline.arms("w2") == []
     for _ in range(3):
-        timeline.heard("pay.before", "w1")
-    timeline.acting("w1", 0, "")
+        timeline.on_trace_event("pay.before", "w1")
+    timeline.on_failpoint("w1", 0, "")
     timeline.processes.stopped("w1", 7)
     await kernel.undoing.wait()
     timeline.processes.continued("w1", 9)
@@ -110,8 +110,8 @@ async def test_kill_hits_are_counted_across_restarts(tmp_path: Path) -> None:
     timeline = timeline_of(kernel, tmp_path, *KILLS)
     assert [arm.nth for arm in timeline.arms("r")] == [2, 4]
     for _ in range(2):
-        timeline.heard("refund.committed", "r")
-    timeline.acting("r", 0, "")
+        timeline.on_trace_event("refund.committed", "r")
+    timeline.on_failpoint("r", 0, "")
     assert timeline.processes.exited("r", -signal.SIGKILL, 7)
     await kernel.undoing.wait()
     assert kernel.restarts == ["r"]
@@ -126,9 +126,9 @@ def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
     slow = Fault(on="failpoint:pay.in_flight@r", do="delay", target="r", ms=900, where={"payment": ("p-1", "p-2")})
     timeline = timeline_of(Kernel(), tmp_path, slow)
     assert timeline.arms("r") == [Arm("pay.in_flight", "delay", ms=900.0, field="payment", left={"p-1": 1, "p-2": 1})]
-    timeline.acting("r", 0, "p-2")
+    timeline.on_failpoint("r", 0, "p-2")
     assert timeline.arms("r")[0].left == {"p-1": 1}
-    timeline.acting("r", 0, "p-1")
+    timeline.on_failpoint("r", 0, "p-1")
     assert timeline.arms("r") == []
     assert [(line["phase"], line["value"]) for line in Records(tmp_path).faults()] == [("hit", "p-2"), ("hit", "p-1")]
     assert [line["value"] for line in comparable_log(Records(tmp_path))] == ["p-1", "p-2"]
@@ -137,7 +137,7 @@ def test_values_that_were_hit_are_not_armed_again(tmp_path: Path) -> None:
 @pytest.mark.parametrize("status", [0, 70, -signal.SIGTERM, -signal.SIGKILL])
 def test_exit_without_a_due_step_is_not_a_fault(tmp_path: Path, status: int) -> None:
     timeline = timeline_of(Kernel(), tmp_path, *KILLS)
-    timeline.heard("refund.committed", "r")
+    timeline.on_trace_event("refund.committed", "r")
     assert not timeline.processes.exited("r", status, 7)
 
 
@@ -146,10 +146,10 @@ def test_event_triggered_step_waits_for_its_nth_event(tmp_path: Path) -> None:
     timeline = timeline_of(kernel, tmp_path, ON_HEARING)
     assert timeline.arms("w2") == []
     for event, process in (("lock.acquired", "w1"), ("lock.acquired", "w2"), ("lock.released", "w2")):
-        timeline.heard(event, process)
+        timeline.on_trace_event(event, process)
     assert kernel.signals == []
-    timeline.heard("lock.acquired", "w2")
-    timeline.heard("lock.acquired", "w2")
+    timeline.on_trace_event("lock.acquired", "w2")
+    timeline.on_trace_event("lock.acquired", "w2")
     assert kernel.signals == [("w1", signal.SIGSTOP)]
 
 
@@ -165,9 +165,9 @@ def test_external_stop_is_neither_logged_nor_undone(tmp_path: Path) -> None:
 async def test_process_paused_by_two_steps_resumes_after_the_last(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, *reversed(TWO_PAUSES))
-    timeline.heard("second", "w2")
+    timeline.on_trace_event("second", "w2")
     timeline.processes.stopped("w1", 1)
-    timeline.heard("first", "w2")  # already stopped, so the kernel reports nothing
+    timeline.on_trace_event("first", "w2")  # already stopped, so the kernel reports nothing
     await passed(5)
     assert kernel.signals == [("w1", signal.SIGSTOP)]
     timeline.close()
@@ -177,7 +177,7 @@ async def test_process_paused_by_two_steps_resumes_after_the_last(tmp_path: Path
 async def test_dead_process_is_no_longer_held(tmp_path: Path) -> None:
     kernel = Kernel()
     timeline = timeline_of(kernel, tmp_path, TWO_PAUSES[1], Fault(on="trace:second@w2", do="kill", target="w1"))
-    timeline.heard("second", "w2")
+    timeline.on_trace_event("second", "w2")
     timeline.processes.stopped("w1", 1)
     assert timeline.processes.exited("w1", -signal.SIGKILL, 2)
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended")]
@@ -191,8 +191,8 @@ async def test_kill_of_a_dead_process_keeps_it_down(tmp_path: Path) -> None:
     kills = (Fault(on=f"trace:{event}@w2", do="kill", target="w1", ms=ms) for event, ms in (("a", 1), ("b", 250)))
     timeline = timeline_of(kernel, tmp_path, *kills)
     assert not timeline.processes.exited("w1", -signal.SIGKILL, 1)
-    timeline.heard("b", "w2")
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("b", "w2")
+    timeline.on_trace_event("a", "w2")
     assert kernel.signals == []
     await kernel.undoing.wait()
     assert phases(tmp_path) == [(1, "landed"), (0, "landed"), (0, "ended")]
@@ -205,10 +205,10 @@ async def test_process_killed_by_one_step_is_restarted_by_another(tmp_path: Path
     kernel = Kernel()
     ends = (Fault(on="trace:a@w2", do="term", target="w1"), Fault(on="trace:b@w2", do="restart", target="w1"))
     timeline = timeline_of(kernel, tmp_path, *ends)
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("a", "w2")
     assert kernel.signals == [("w1", signal.SIGTERM)]
     assert timeline.processes.exited("w1", 0, 1)
-    timeline.heard("b", "w2")
+    timeline.on_trace_event("b", "w2")
     timeline.processes.started("w1", 2)
     assert kernel.restarts == ["w1"]
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
@@ -220,15 +220,15 @@ async def test_times_count_from_the_start_and_zero_precedes_it(tmp_path: Path) -
     timeline = timeline_of(kernel, tmp_path, early, late)
     timeline.set_up()
     assert kernel.signals == [("w1", signal.SIGSTOP)]
-    assert timeline.not_in_force == {"fault[0]"}
+    assert timeline.pending_at_start == {"fault[0]"}
     timeline.processes.stopped("w1", 1)
-    assert timeline.not_in_force == set()
-    assert timeline.coming == {"fault[1]"}
-    timeline.go()
+    assert timeline.pending_at_start == set()
+    assert timeline.pending == {"fault[1]"}
+    timeline.start()
     await passed(5)
     assert kernel.signals[1:] == [("w2", signal.SIGSTOP)]
     timeline.processes.stopped("w2", 2)
-    assert timeline.coming == set()
+    assert timeline.pending == set()
     timeline.close()
 
 
@@ -236,9 +236,9 @@ async def test_nothing_begins_after_the_end(tmp_path: Path) -> None:
     kernel = Kernel()
     upon_event = Fault(on="trace:a@w2", after_ms=1, do="kill", target="w1")
     timeline = timeline_of(kernel, tmp_path, Fault(at_ms=1, do="kill", target="w1"), upon_event)
-    timeline.go()
+    timeline.start()
     timeline.close()
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("a", "w2")
     await passed(5)
     assert kernel.signals == []
 
@@ -248,9 +248,9 @@ async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path
     timeline = timeline_of(
         kernel, tmp_path, Fault(on="trace:a@w2", do="kill", target="w1", when="crash=on"), TWO_PAUSES[0]
     )
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("a", "w2")
     assert kernel.signals == []
-    timeline.heard("first", "w2")
+    timeline.on_trace_event("first", "w2")
     timeline.processes.stopped("w1", 1)
     timeline.close()
     assert phases(tmp_path) == [(1, "landed"), (1, "ended")]
@@ -259,7 +259,7 @@ async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path
 async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) -> None:
     edge = Edge()
     timeline = timeline_of(Kernel(), tmp_path, CUT, edge=edge)
-    timeline.heard("lock.acquired", "w2")
+    timeline.on_trace_event("lock.acquired", "w2")
     assert phases(tmp_path) == []
     [(version, rules)] = edge.told
     assert set(rules) == edge.pairs
@@ -277,7 +277,7 @@ async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Pa
     timeline = timeline_of(
         Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), edge=edge
     )
-    timeline.heard("lock.acquired", "w2")
+    timeline.on_trace_event("lock.acquired", "w2")
     timeline.applied("x1", edge.told[-1][0])  # the last version counts for both
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
     await passed(10)
@@ -291,7 +291,7 @@ async def test_partition_of_an_unused_link_is_still_logged(
     tmp_path: Path,
 ) -> None:
     timeline = timeline_of(Kernel(), tmp_path, CUT)  # no edge at all
-    timeline.heard("lock.acquired", "w2")
+    timeline.on_trace_event("lock.acquired", "w2")
     assert phases(tmp_path) == [(0, "landed")]
     await passed(10)
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
@@ -300,7 +300,7 @@ async def test_partition_of_an_unused_link_is_still_logged(
 def test_reset_is_instantaneous(tmp_path: Path) -> None:
     edge = Edge()
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:a@w2", do="reset", target="w1 > redis"), edge=edge)
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("a", "w2")
     [(version, rules)] = edge.told
     assert {pair: rule.resets for pair, rule in rules.items()} == {("w1", "redis"): 1}
     timeline.applied("x1", version)
@@ -317,7 +317,7 @@ def test_roles_are_computed_when_the_step_begins(tmp_path: Path) -> None:
         faults, {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )
     leader[0] = "kv3"
-    timeline.heard("a", "w2")
+    timeline.on_trace_event("a", "w2")
     assert kernel.signals == [("kv3", signal.SIGSTOP)]
 
 
@@ -368,7 +368,7 @@ async def test_step_targeting_a_vacant_role_waits(tmp_path: Path) -> None:
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), members)
     )
-    timeline.go()
+    timeline.start()
     assert kernel.signals == []
     await kernel.undoing.wait()
     await passed(1)
@@ -386,9 +386,9 @@ async def test_step_targeting_a_role_that_stays_vacant_never_begins(tmp_path: Pa
     timeline = Timeline(
         (kill,), {}, 1.0, LineFile(tmp_path / "faults.jsonl"), Actuators(kernel.signal, kernel.restart, (), nobody)
     )
-    timeline.go()
+    timeline.start()
     await passed(30)
     timeline.close()
     await passed(30)
     assert kernel.signals == []
-    assert timeline.coming == {"fault[0]"}
+    assert timeline.pending == {"fault[0]"}

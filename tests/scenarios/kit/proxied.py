@@ -12,16 +12,16 @@ from typing import Any, cast
 from msgspec.structs import replace
 
 from cluster.faults.plan import LinkFault
-from scenarios.card.links import AnswerFault, Rule
+from scenarios.card.links import LinkRule, ResponseFault
 from scenarios.kit.process import Process
 from scenarios.kit.proxy import Proxy
-from scenarios.process_messages import Caught, Route, Routed, Word
+from scenarios.process_messages import Caught, ProcessMessage, Route, Routed
 
-HEALTHY = Rule(LinkFault("a", "b"))
-CUT = Rule(LinkFault("a", "b", cut=True))
+HEALTHY = LinkRule(LinkFault("a", "b"))
+CUT = LinkRule(LinkFault("a", "b", cut=True))
 
 
-class Lived:
+class FakeProxyProcess:
     """A fake `Process` with the members that a proxy uses."""
 
     name = "x1"
@@ -30,11 +30,11 @@ class Lived:
         self.args = args
         self.tasks = tasks
         self.rng = random.Random(1)
-        self.said: list[Word] = []
+        self.said: list[ProcessMessage] = []
         self.traced: list[str] = []
         self.caught = asyncio.Event()
 
-    def say(self, word: Word) -> None:
+    def say(self, word: ProcessMessage) -> None:
         self.said.append(word)
         if isinstance(word, Caught):
             self.caught.set()
@@ -43,20 +43,20 @@ class Lived:
         self.traced.append(event)
 
 
-class Between:
+class RunningProxy:
     """A running proxy with its messages and trace. `there` and `back` are the rules for a > b and b > a."""
 
     def __init__(self, args: dict[str, Any], tasks: asyncio.TaskGroup) -> None:
-        self.lived = Lived(args, tasks)
+        self.lived = FakeProxyProcess(args, tasks)
         self.proxy = Proxy(cast(Process, self.lived))
         self._version = 0
 
-    def obey(self, there: Rule = HEALTHY, back: Rule = HEALTHY) -> None:
+    def obey(self, there: LinkRule = HEALTHY, back: LinkRule = HEALTHY) -> None:
         self.obey_all(there, replace(back, fault=replace(back.fault, source="b", target="a")))
 
-    def obey_all(self, *rules: Rule) -> None:
+    def obey_all(self, *rules: LinkRule) -> None:
         self._version += 1
-        self.proxy.obey(Route(self._version, rules))
+        self.proxy.apply_route(Route(self._version, rules))
         assert self.lived.said[-1] == Routed("x1", self._version)
 
     @property
@@ -69,10 +69,10 @@ class Over(Exception):
 
 
 @asynccontextmanager
-async def running(args: dict[str, Any]) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
+async def running(args: dict[str, Any]) -> AsyncIterator[tuple[RunningProxy, asyncio.TaskGroup]]:
     try:
         async with asyncio.TaskGroup() as tasks:
-            made = Between(args, tasks)
+            made = RunningProxy(args, tasks)
             await made.proxy.open()
             yield made, tasks
             made.proxy.close()
@@ -87,12 +87,12 @@ async def running(args: dict[str, Any]) -> AsyncIterator[tuple[Between, asyncio.
 @asynccontextmanager
 async def between(
     root: Path, *, calls: bool, delay_ms: float = 0.0
-) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
+) -> AsyncIterator[tuple[RunningProxy, asyncio.TaskGroup]]:
     """Run a proxy that listens on `root/x1` and forwards to `root/s`."""
     ends = {"src": "a", "dst": "b", "listen": str(root / "x1"), "target": str(root / "s")}
     async with running({**ends, "calls": calls, "delay_ms": delay_ms, "jitter_ms": 0.0}) as made:
         yield made
 
 
-def eats(*values: str, hold_ms: float | None = None, hits: int = 1) -> Rule:
-    return Rule(LinkFault("a", "b"), (AnswerFault(0, "payment", values, hits, "", hold_ms),))
+def response_fault_rule(*values: str, hold_ms: float | None = None, hits: int = 1) -> LinkRule:
+    return LinkRule(LinkFault("a", "b"), (ResponseFault(0, "payment", values, hits, "", hold_ms),))

@@ -1,4 +1,4 @@
-"""Each response reaches its caller, and a call whose connection closes raises `Undecided`."""
+"""Each response reaches its caller, and a call whose connection closes raises `OutcomeUnknown`."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from scenarios.kit.calls import OK, Caller, Undecided, Unreached, serve
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, Unreached, serve
 
 
 class Over(Exception):
@@ -50,7 +50,7 @@ async def test_lost_connection_is_undecided_and_the_next_call_reconnects(tmp_pat
             caller = await Caller.connect(str(tmp_path / "s"))
             # Invalid input makes the server close the connection, which fails all its calls.
             calls = await asyncio.gather(caller.call("never"), caller.call("no such method"), return_exceptions=True)
-            assert [type(outcome) for outcome in calls] == [Undecided, Undecided]
+            assert [type(outcome) for outcome in calls] == [OutcomeUnknown, OutcomeUnknown]
             assert (await caller.call("echo", number=1)).body == {"number": 1}
             raise Over
 
@@ -66,7 +66,7 @@ async def test_timeout_is_undecided_and_the_late_response_is_ignored(tmp_path: P
         async with asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"late": late, "echo": echo}, tasks)
             caller = await Caller.connect(str(tmp_path / "s"))
-            with pytest.raises(Undecided, match="within 1 ms"):
+            with pytest.raises(OutcomeUnknown, match="within 1 ms"):
                 await caller.call("late", within_ms=1, number=1)
             go_on.set()  # the late response arrives first and matches no call
             assert (await caller.call("echo", number=2)).body == {"number": 2}

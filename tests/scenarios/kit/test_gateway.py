@@ -15,11 +15,11 @@ from scenarios.aggregation.rate_limit_bypass import downstream
 from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter
 from scenarios.kit.process import Process
-from scenarios.kit.traffic import PIPELINE, Traffic, pipelines
-from tests.scenarios.lived import Lived, Over
+from scenarios.kit.traffic import PIPELINE_SIZE, Traffic, split_into_pipelines
+from tests.scenarios.lived import FakeProcess, Over
 
 
-class Member(Lived):
+class Member(FakeProcess):
     def __init__(self, root: Path, name: str, tasks: asyncio.TaskGroup) -> None:
         super().__init__(root, {"service": "payd"}, tasks)
         self.name = name
@@ -66,7 +66,7 @@ async def test_rejected_requests_never_arrive_and_others_arrive_in_order(tmp_pat
 
 
 async def test_slow_limiter_forwards_each_request_as_it_is_decided(tmp_path: Path) -> None:
-    asked, late, few = list[str](), asyncio.Event(), gateway.DECIDING_MAX
+    asked, late, few = list[str](), asyncio.Event(), gateway.PIPELINES_PER_USER_MAX
 
     class Slow:
         async def admit(self, user: str, _now_ms: float) -> bool:
@@ -105,7 +105,7 @@ async def test_request_waits_for_the_gateway_to_start(tmp_path: Path) -> None:
 
 
 def test_pipelines_contain_each_request_once_in_order() -> None:
-    requests = [f"r{number}" for number in range(2 * PIPELINE + 1)]
-    assert [len(part) for part in pipelines(requests)] == [PIPELINE, PIPELINE, 1]
-    assert [request for part in pipelines(requests) for request in part] == requests
-    assert pipelines([]) == []
+    requests = [f"r{number}" for number in range(2 * PIPELINE_SIZE + 1)]
+    assert [len(part) for part in split_into_pipelines(requests)] == [PIPELINE_SIZE, PIPELINE_SIZE, 1]
+    assert [request for part in split_into_pipelines(requests) for request in part] == requests
+    assert split_into_pipelines([]) == []

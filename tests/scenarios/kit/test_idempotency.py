@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.kit.calls import CONFLICT, MISMATCH, OK, STALE
 from scenarios.kit.idempotency import (
     SCHEMA,
@@ -20,7 +20,7 @@ from scenarios.kit.idempotency import (
     StatusAndBody,
     Store,
     StoredResult,
-    StoreResult,
+    StoreResultCallback,
     fingerprint,
 )
 from scenarios.kit.redis_idempotency import RedisStore
@@ -44,7 +44,7 @@ class Effects:
         self._status = status
         self.gate: asyncio.Event | None = None
 
-    async def __call__(self, keep: StoreResult) -> StatusAndBody:
+    async def __call__(self, keep: StoreResultCallback) -> StatusAndBody:
         if self.gate is not None:
             await self.gate.wait()
         self._db.execute("BEGIN IMMEDIATE")
@@ -85,7 +85,7 @@ async def test_duplicate_request_gets_the_stored_response(kind: str) -> None:
 
 
 @pytest.mark.processes
-async def test_redis_store_replays_the_response(port: RedisPort) -> None:
+async def test_redis_store_replays_the_response(port: RedisClient) -> None:
     db = database()
     effects = Effects(db)
     first, second = (once_of(RedisStore(port, "run:", DAY_MS)) for _ in range(2))
@@ -99,7 +99,7 @@ async def test_result_commits_atomically_with_the_effect(tmp_path: Path) -> None
     db, other = database(tmp_path / "db"), database(tmp_path / "db")
     once = once_of(SqlStore(db), within=True)
 
-    async def dies_before_its_commit(keep: StoreResult) -> StatusAndBody:
+    async def dies_before_its_commit(keep: StoreResultCallback) -> StatusAndBody:
         db.execute("BEGIN IMMEDIATE")
         db.execute("INSERT INTO charges DEFAULT VALUES")
         keep((OK, {}))
@@ -117,7 +117,7 @@ async def test_separate_store_loses_the_result_in_a_crash() -> None:
     db = database()
     effects = Effects(db)
 
-    async def dies_behind_its_commit(keep: StoreResult) -> StatusAndBody:
+    async def dies_behind_its_commit(keep: StoreResultCallback) -> StatusAndBody:
         await effects(keep)
         raise ZeroDivisionError
 
@@ -168,7 +168,7 @@ async def test_concurrent_request_gets_retry_after_with_a_lock() -> None:
 async def test_lock_is_always_released() -> None:
     once = once_of(MemoryStore(), locks=True)
 
-    async def fails(_keep: StoreResult) -> StatusAndBody:
+    async def fails(_keep: StoreResultCallback) -> StatusAndBody:
         raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):

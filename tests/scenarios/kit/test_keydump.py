@@ -10,22 +10,22 @@ from typing import cast
 import pytest
 
 from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from scenarios.kit import keydump
 from scenarios.kit.process import Process
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 
 pytestmark = pytest.mark.processes
 
 
 async def test_strings_are_dumped_by_value_and_other_keys_by_type(
-    port: RedisPort, server: embedded.Server, tmp_path: Path
+    port: RedisClient, server: embedded.Server, tmp_path: Path
 ) -> None:
     await port.script("redis.call('SET', KEYS[1], '7') redis.call('ZADD', KEYS[2], 1, 'a')", ("run:text", "run:set"))
     await port.script("redis.call('SET', KEYS[1], '8', 'PX', 600000)", ("another:text",))
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
-            lived = Lived(tmp_path, {}, tasks)
+            lived = FakeProcess(tmp_path, {}, tasks)
             vars(lived).update(backends={"redis": (server.url,)}, key_prefix="run:", go=lambda: asyncio.sleep(0))
             await keydump.main(cast(Process, lived))
             raise Over

@@ -11,10 +11,10 @@ from typing import Any, cast
 import pytest
 
 from scenarios.kit.calls import MISMATCH, OK, STALE
-from scenarios.kit.payd import Payd, opened
+from scenarios.kit.payd import Payd, open_payd
 from scenarios.kit.process import Process
 from scenarios.records import Records
-from tests.scenarios.lived import Died, Lived, Over
+from tests.scenarios.lived import FakeProcess, Over, SimulatedCrash
 
 CHARGE = {"payment": "p-1", "cents": 100, "caller": "checkout", "request": 1}
 FENCED = {"order": "o-1", "cents": 100, "caller": "w1", "request": 1}
@@ -25,14 +25,14 @@ ON = {"server_idem": "on", "fingerprint": "on"}
 @asynccontextmanager
 async def payd(
     root: Path, args: dict[str, Any] | None = None, toggles: dict[str, str] | None = None
-) -> AsyncIterator[tuple[Payd, Lived]]:
+) -> AsyncIterator[tuple[Payd, FakeProcess]]:
     """Run one incarnation of the service. An exception in the body ends it like a crash."""
     try:
         async with asyncio.TaskGroup() as tasks:
-            lived = Lived(root, args or {}, tasks, toggles)
-            yield await opened(cast(Process, lived)), lived
+            lived = FakeProcess(root, args or {}, tasks, toggles)
+            yield await open_payd(cast(Process, lived)), lived
             raise Over
-    except* (Over, Died):
+    except* (Over, SimulatedCrash):
         pass
 
 

@@ -15,13 +15,13 @@ import pytest
 from redis.exceptions import ConnectionError as RedisConnectionError
 
 from cluster.backends.redis import embedded
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
-from scenarios.card.links import Rule
-from scenarios.kit.calls import OK, Caller, Undecided, serve
+from scenarios.card.links import LinkRule
+from scenarios.kit.calls import OK, Caller, OutcomeUnknown, serve
 from scenarios.kit.proxy import CONNECTIONS_MAX, _UnidentifiedConnection
-from tests.scenarios.kit.proxied import CUT, HEALTHY, Between, between, eats, running
+from tests.scenarios.kit.proxied import CUT, HEALTHY, RunningProxy, between, response_fault_rule, running
 
 
 class Payd:
@@ -49,7 +49,7 @@ async def test_dropped_response_keeps_the_effect_and_the_connection(tmp_path: Pa
     payd = Payd()
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
-        proxy.obey(eats("p-1"))
+        proxy.obey(response_fault_rule("p-1"))
         caller = await Caller.connect(str(tmp_path / "x1"))
         first = asyncio.ensure_future(caller.call("charge", payment="p-1"))
         await proxy.lived.caught.wait()
@@ -66,7 +66,7 @@ async def test_dropped_response_keeps_the_effect_and_the_connection(tmp_path: Pa
 async def test_held_response_is_overtaken_by_later_ones(tmp_path: Path, hold_ms: float) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
-        proxy.obey(eats("p-1", hold_ms=hold_ms))
+        proxy.obey(response_fault_rule("p-1", hold_ms=hold_ms))
         caller = await Caller.connect(str(tmp_path / "x1"))
         held = asyncio.ensure_future(caller.call("charge", payment="p-1"))
         await proxy.lived.caught.wait()
@@ -86,7 +86,7 @@ async def test_partition_is_silent_and_buffered_data_arrives_after_healing(tmp_p
         caller = await Caller.connect(str(tmp_path / "x1"))
         assert (await caller.call("charge", payment="p-1")).status == OK
         proxy.obey(CUT, CUT)
-        with pytest.raises(Undecided, match="no response within"):
+        with pytest.raises(OutcomeUnknown, match="no response within"):
             await caller.call("charge", within_ms=20, payment="p-2")
         assert payd.charged == ["p-1"]
         payd.rung.clear()
@@ -108,7 +108,7 @@ async def test_one_way_partition_blocks_only_one_direction(tmp_path: Path) -> No
         await payd.rung.wait()  # the call took effect, but the response is blocked
         proxy.obey(CUT, HEALTHY)
         assert (await call).status == OK
-        with pytest.raises(Undecided):
+        with pytest.raises(OutcomeUnknown):
             await caller.call("charge", within_ms=20, payment="p-3")
         assert payd.charged == ["p-1", "p-2"]
 
@@ -119,7 +119,7 @@ async def test_partition_delays_connects_and_hides_disconnects(tmp_path: Path) -
         await serve(str(tmp_path / "s"), {"charge": payd.charge}, tasks)
         proxy.obey(CUT, CUT)
         caller = await Caller.connect(str(tmp_path / "x1"))
-        with pytest.raises(Undecided):
+        with pytest.raises(OutcomeUnknown):
             await caller.call("charge", within_ms=20, payment="p-1")
         caller.close()
         proxy.obey()
@@ -135,8 +135,8 @@ async def test_reset_closes_the_connection_and_the_next_call_reconnects(tmp_path
         proxy.obey(CUT, CUT)
         waiting = asyncio.ensure_future(caller.call("charge", payment="p-2"))
         await asyncio.sleep(0)
-        proxy.obey(Rule(LinkFault("a", "b"), resets=1))
-        with pytest.raises(Undecided, match="connection closed"):
+        proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
+        with pytest.raises(OutcomeUnknown, match="connection closed"):
             await waiting
         assert (await caller.call("charge", payment="p-3")).status == OK
 
@@ -144,18 +144,18 @@ async def test_reset_closes_the_connection_and_the_next_call_reconnects(tmp_path
 async def test_refuse_rule_rejects_all_connections(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True) as (proxy, tasks):
         await serve(str(tmp_path / "s"), {"charge": Payd().charge}, tasks)
-        proxy.obey(Rule(LinkFault("a", "b"), refused=True, resets=1))
+        proxy.obey(LinkRule(LinkFault("a", "b"), refused=True, resets=1))
         caller = Caller(str(tmp_path / "x1"))
-        with pytest.raises(Undecided):
+        with pytest.raises(OutcomeUnknown):
             await caller.call("charge", payment="p-1")
-        proxy.obey(Rule(LinkFault("a", "b"), resets=1))
+        proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
         assert (await caller.call("charge", payment="p-1")).status == OK
 
 
 async def test_unreachable_target_is_reported_to_the_caller(tmp_path: Path) -> None:
     async with between(tmp_path, calls=True):
         caller = await Caller.connect(str(tmp_path / "x1"))
-        with pytest.raises(Undecided):
+        with pytest.raises(OutcomeUnknown):
             await caller.call("charge", payment="p-1")
 
 
@@ -213,7 +213,7 @@ async def shouting_on(port: int) -> AsyncIterator[None]:
 
 
 @asynccontextmanager
-async def shouted_at(root: Path, *, delay_ms: float = 0.0) -> AsyncIterator[tuple[Between, asyncio.TaskGroup]]:
+async def shouted_at(root: Path, *, delay_ms: float = 0.0) -> AsyncIterator[tuple[RunningProxy, asyncio.TaskGroup]]:
     async with between(root, calls=False, delay_ms=delay_ms) as (proxy, tasks):
         server = await asyncio.get_running_loop().create_unix_server(Shout, str(root / "s"))
         yield proxy, tasks
@@ -232,7 +232,7 @@ async def test_raw_bytes_and_eof_are_forwarded(tmp_path: Path) -> None:
 
 async def test_a_slow_link_keeps_the_order_of_bytes(tmp_path: Path) -> None:
     async with shouted_at(tmp_path, delay_ms=1.0) as (proxy, _):
-        proxy.obey(Rule(LinkFault("a", "b", delay_us=2_000, jitter_us=2_000)))
+        proxy.obey(LinkRule(LinkFault("a", "b", delay_us=2_000, jitter_us=2_000)))
         reader, writer = await asyncio.open_unix_connection(str(tmp_path / "x1"))
         sent = [b"%d " % number for number in range(200)]
         for piece in sent:
@@ -285,7 +285,7 @@ async def test_reset_over_tcp_sends_a_real_rst(tmp_path: Path) -> None:
         reader, writer = await asyncio.open_connection("127.0.0.1", listen)
         writer.write(b"a")
         assert await reader.read(1) == b"A"
-        proxy.obey(Rule(LinkFault("a", "b"), resets=1))
+        proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
         with pytest.raises(ConnectionResetError):
             await reader.read(1)
         writer.close()
@@ -317,7 +317,7 @@ async def test_reset_reaches_the_server_when_the_client_has_already_reset() -> N
                 # No await from here to the injected reset, so the proxy has not noticed the client's reset.
                 client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
                 client.close()
-                proxy.obey(Rule(LinkFault("a", "b"), resets=1))
+                proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
                 with pytest.raises(ConnectionResetError):
                     await loop.sock_recv(upstream, 1)
     allocated.close()
@@ -341,7 +341,7 @@ async def test_connection_without_a_peer_address_is_aborted() -> None:
 
 @pytest.mark.processes
 async def test_real_server_is_silent_during_a_partition_and_responds_afterwards(
-    port: RedisPort, server: embedded.Server
+    port: RedisClient, server: embedded.Server
 ) -> None:
     allocated = ports.allocate(1)
     args = {
@@ -355,7 +355,7 @@ async def test_real_server_is_silent_during_a_partition_and_responds_afterwards(
     }
     await port.script("return redis.call('set', KEYS[1], 'v')", ("k",))
     async with running(args) as (proxy, _):
-        through = RedisPort(server.url.replace(f":{server.port}", f":{allocated.ports[0]}"))
+        through = RedisClient(server.url.replace(f":{server.port}", f":{allocated.ports[0]}"))
         assert await through.get("k") == "v"
         proxy.obey(CUT, CUT)
         asked = asyncio.ensure_future(through.get("k"))
@@ -363,7 +363,7 @@ async def test_real_server_is_silent_during_a_partition_and_responds_afterwards(
         assert not asked.done()
         proxy.obey()
         assert await asked == "v"
-        proxy.obey(Rule(LinkFault("a", "b"), resets=1))
+        proxy.obey(LinkRule(LinkFault("a", "b"), resets=1))
         with pytest.raises(RedisConnectionError):
             await through.get("k")
         assert await through.get("k") == "v"

@@ -14,9 +14,9 @@ import pytest
 
 from cluster.faults.plan import LinkFault
 from cluster.processes import ports
-from scenarios.card.links import Rule
-from scenarios.kit.proxy_callers import caller_of
-from tests.scenarios.kit.proxied import Between, running
+from scenarios.card.links import LinkRule
+from scenarios.kit.proxy_callers import identify_caller
+from tests.scenarios.kit.proxied import RunningProxy, running
 from tests.scenarios.kit.test_proxy import shouting_on
 
 pytestmark = pytest.mark.processes
@@ -65,7 +65,7 @@ class Caller:
 
 
 @asynccontextmanager
-async def between_members(root: Path) -> AsyncIterator[tuple[Between, Caller, Caller]]:
+async def between_members(root: Path) -> AsyncIterator[tuple[RunningProxy, Caller, Caller]]:
     """Run a proxy in front of kv2, with kv1 and kv3 as callers."""
     allocated = ports.allocate(2)
     listen, target = allocated.ports
@@ -95,7 +95,7 @@ async def test_partition_between_two_members_does_not_affect_a_third(tmp_path: P
         for caller in (one, three):
             caller.say("a")
             assert await caller.hear() == "A"
-        proxy.obey_all(Rule(LinkFault("kv1", "kv2", cut=True)))
+        proxy.obey_all(LinkRule(LinkFault("kv1", "kv2", cut=True)))
         one.say("b")
         three.say("c")
         assert await three.hear() == "C"
@@ -112,7 +112,7 @@ async def test_a_reset_tears_down_the_connections_of_one_pair(tmp_path: Path) ->
         for caller in (one, three):
             caller.say("a")
             await caller.hear()
-        proxy.obey_all(Rule(LinkFault("kv2", "kv3"), resets=1))
+        proxy.obey_all(LinkRule(LinkFault("kv2", "kv3"), resets=1))
         three.say("b")
         assert await three.hear() == ""
         one.say("b")
@@ -134,7 +134,7 @@ async def test_caller_is_identified_by_its_source_port(tmp_path: Path) -> None:
         port = server.getsockname()[1]
         callers = [await Caller.of(port, files[name]) for name in ("one", "two")]
         calls_from = [int(await caller.hear()) for caller in callers]
-        assert [caller_of(calls, files) for calls in calls_from] == ["one", "two"]
+        assert [identify_caller(calls, files) for calls in calls_from] == ["one", "two"]
         await callers[0].end()
-        assert caller_of(calls_from[0], files) == ""
+        assert identify_caller(calls_from[0], files) == ""
         await callers[1].end()

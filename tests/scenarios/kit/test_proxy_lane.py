@@ -17,7 +17,7 @@ SLOW = LinkFault("a", "b", delay_us=1_000, jitter_us=900)
 
 def lane(fault: LinkFault = HEALTHY, *, lossy: bool = False) -> DelayQueue:
     made = DelayQueue(random.Random(1), lossy=lossy)
-    made.obey(fault)
+    made.set_fault(fault)
     return made
 
 
@@ -29,15 +29,15 @@ def test_healthy_link_forwards_immediately() -> None:
     assert way.next_due_us is None
 
 
-@hypothesis.given(st.lists(st.tuples(st.integers(0, 2_000), st.booleans()), max_size=40), st.integers(0, 1_000))
+@hypothesis.handle_line(st.lists(st.tuples(st.integers(0, 2_000), st.booleans()), max_size=40), st.integers(0, 1_000))
 def test_order_is_kept_under_any_delay_or_partition(steps: list[tuple[int, bool]], seed: int) -> None:
     way, now, got = DelayQueue(random.Random(seed), lossy=False), 0, []
     for number, (pause_us, cut) in enumerate(steps):
         now += pause_us
-        way.obey(CUT if cut else SLOW)
+        way.set_fault(CUT if cut else SLOW)
         way.put(b"%d " % number, now)
         got += way.take(now)
-    way.obey(HEALTHY)
+    way.set_fault(HEALTHY)
     got += way.take(now + 2_000)
     assert got == [b"%d " % number for number in range(len(steps))]
 
@@ -57,25 +57,25 @@ def test_delays_stay_within_the_jitter_range() -> None:
 def test_partition_holds_all_data_and_eof() -> None:
     way = lane()
     way.put(b"a", 0)
-    way.obey(CUT)
+    way.set_fault(CUT)
     way.put(b"b", 1)
     way.end()
     assert way.take(10) == []
     assert way.next_due_us is None
-    assert not way.over
-    way.obey(HEALTHY)
+    assert not way.finished
+    way.set_fault(HEALTHY)
     assert way.take(10) == [b"a", b"b"]
-    assert way.over
+    assert way.finished
 
 
 def test_eof_is_delivered_last() -> None:
     way = lane(LinkFault("a", "b", delay_us=100))
     way.put(b"a", 0)
     way.end()
-    assert not way.over
+    assert not way.finished
     assert way.take(99) == []
     assert way.take(100) == [b"a"]
-    assert way.over
+    assert way.finished
 
 
 def test_loss_drops_messages_but_never_stream_bytes() -> None:
@@ -94,6 +94,6 @@ def test_queue_is_bounded() -> None:
     assert not way.full
     way.put(b"x", 0)
     assert way.full
-    way.obey(HEALTHY)
+    way.set_fault(HEALTHY)
     way.take(0)
     assert not way.full

@@ -10,7 +10,7 @@ from scenarios.kit.calls import CONFLICT, MISMATCH, OK, Caller, serve
 from scenarios.kit.process import Process
 from scenarios.kit.requester import Requester
 from scenarios.records import Records
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 
 ARGS: dict[str, Any] = {
     "server": "payd",
@@ -27,7 +27,7 @@ SILENCE = 0
 SHORT_MS, LONG_MS = 250.0, 10_000.0  # long, so that a busy machine cannot cause a timeout
 
 
-async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str], Lived]:
+async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str], FakeProcess]:
     """Run the requester against a server that returns the statuses in `answers`. Return the history's record types."""
     seen: list[dict[str, Any]] = []
 
@@ -41,9 +41,9 @@ async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str
     try:
         async with asyncio.TaskGroup() as tasks:
             timeout_ms = SHORT_MS if SILENCE in answers else LONG_MS
-            lived = Lived(root, {**ARGS, "timeout_ms": timeout_ms, **args}, tasks)
+            lived = FakeProcess(root, {**ARGS, "timeout_ms": timeout_ms, **args}, tasks)
             await serve(lived.socket_of("payd"), {"charge": charge}, tasks)
-            await Requester(cast(Process, lived), await Caller.connect(lived.socket_of("payd"))).work_off()
+            await Requester(cast(Process, lived), await Caller.connect(lived.socket_of("payd"))).submit_all()
             raise Over
     except* Over:
         pass
@@ -52,7 +52,7 @@ async def settled(root: Path, answers: list[int], **args: Any) -> tuple[list[str
     return [line["type"] for line in Records(root).history("client")], lived
 
 
-def outcomes(lived: Lived) -> list[str]:
+def outcomes(lived: FakeProcess) -> list[str]:
     return [fields["outcome"] for event, fields in lived.traced if event == "intent.settled"]
 
 

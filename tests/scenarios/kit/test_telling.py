@@ -15,7 +15,7 @@ from scenarios.records import Records
 from scenarios.suppression.outbox_double_publish.outbox import Outbox
 from scenarios.suppression.outbox_double_publish.stockkeeper import Stock
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
-from tests.scenarios.lived import Lived, Over
+from tests.scenarios.lived import FakeProcess, Over
 
 Service = Bookings | Stock | Outbox
 
@@ -44,11 +44,11 @@ async def live(root: Path, opened: tuple[Service, list[Callable[[], Entry]]], to
     entries: list[Entry] = []
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
-            ledger = await service.ledger(cast(Process, Lived(root, {}, tasks)))
+            ledger = await service.ledger(cast(Process, FakeProcess(root, {}, tasks)))
             for number, deed in enumerate(deeds[:done]):
                 entries.append(deed())
                 if number < told:
-                    await entries[-1].tell(ledger)
+                    await entries[-1].append_to(ledger)
             raise Over
     service.close()
     return entries

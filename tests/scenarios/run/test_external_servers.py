@@ -9,21 +9,21 @@ from cluster.backends.probe import ProbeRequest, ProbeResult
 from cluster.core.errors import EnvironmentFailed, UsageError
 from scenarios.card.backends import Backend
 from scenarios.card.faults import Fault
-from scenarios.card.model import Card
+from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load
 from scenarios.run.external_servers import (
     check_external_servers,
-    check_they_can_stand,
+    check_servers_can_freeze,
     probe_external_servers,
     why_unusable,
 )
 
 URLS = {"kv": ("etcd://127.0.0.1:2379",)}
 STALE = load("stale-lock-holder").card
-RAFT = {**STALE.toggles("canonical"), "lock": "raft"}
+RAFT = {**STALE.variant_settings("canonical"), "lock": "raft"}
 
 
-def card_with(fault: Fault) -> Card:
+def card_with(fault: Fault) -> IncidentSpec:
     return msgspec.structs.replace(
         STALE, backend={"kv": Backend(use="x", kind="etcd", count=3)}, fault=(*STALE.fault, fault)
     )
@@ -50,9 +50,9 @@ def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
 @pytest.mark.parametrize("given", ["etcd://127.0.0.1:2379", "etcd"])
 def test_manual_run_requires_servers_that_can_be_frozen(given: str) -> None:
     with pytest.raises(UsageError, match="--backend kv: a manual run"):
-        check_they_can_stand(STALE, RAFT, {"kv": (given,)})
-    check_they_can_stand(STALE, STALE.toggles("broken"), {"kv": (given,)})  # which does not use them
-    check_they_can_stand(STALE, STALE.toggles("broken"), {"redis": ("redis-server",)})
+        check_servers_can_freeze(STALE, RAFT, {"kv": (given,)})
+    check_servers_can_freeze(STALE, STALE.variant_settings("broken"), {"kv": (given,)})  # which does not use them
+    check_servers_can_freeze(STALE, STALE.variant_settings("broken"), {"redis": ("redis-server",)})
 
 
 def test_message_loss_is_rejected_for_a_substitute_program() -> None:
@@ -66,7 +66,7 @@ def test_message_loss_is_rejected_for_a_substitute_program() -> None:
 def test_features_of_the_built_in_raft_are_rejected_for_etcd() -> None:
     """etcd supports neither leader lease reads nor policy settings."""
     card = load("stale-config-read").card
-    serializable = card.toggles("broken")
+    serializable = card.variant_settings("broken")
     check_external_servers(card, serializable, {"kv": ("etcd",)})
     leased = {**serializable, "read": "lease"}
     assert why_unusable(card, serializable, {"kv": ("etcd",)}) == why_unusable(card, leased, {}) == ""
@@ -76,7 +76,7 @@ def test_features_of_the_built_in_raft_are_rejected_for_etcd() -> None:
     with pytest.raises(
         UsageError, match="election-storm configures pre_vote, check_quorum, election, spread, heartbeat, which"
     ):
-        check_external_servers(storm, storm.toggles("canonical"), {"kv": ("etcd",)})
+        check_external_servers(storm, storm.variant_settings("canonical"), {"kv": ("etcd",)})
 
 
 @pytest.mark.parametrize(
@@ -102,7 +102,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> dict[str, ProbeRequest]:
             name: ProbeResult(least_ms=2_000 if question.kind == "etcd" else 0) for name, question in questions.items()
         }
 
-    monkeypatch.setattr("scenarios.run.external_servers.ask", answer)
+    monkeypatch.setattr("scenarios.run.external_servers.probe_backends", answer)
     return heard
 
 
@@ -133,15 +133,16 @@ def test_time_scale_is_also_raised_for_a_local_etcd(asked: dict[str, ProbeReques
 
 def test_all_runs_use_the_largest_scale_and_unused_backends_are_not_probed(asked: dict[str, ProbeRequest]) -> None:
     urls = {**URLS, "redlock": ("redis://h:1",) * 5}
-    assert probe_external_servers(STALE, urls, map(STALE.toggles, ("broken", "canonical")), 1.0) == 2.0
+    assert probe_external_servers(STALE, urls, map(STALE.variant_settings, ("broken", "canonical")), 1.0) == 2.0
     assert [*asked] == ["kv"]
-    probe_external_servers(STALE, urls, [{**STALE.toggles("broken"), "lock": "redlock5"}], 1.0)
+    probe_external_servers(STALE, urls, [{**STALE.variant_settings("broken"), "lock": "redlock5"}], 1.0)
     assert asked["redlock"].enough == 3
 
 
 def test_failed_probe_is_reported_with_its_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "scenarios.run.external_servers.ask", lambda questions: {"kv": ProbeResult("h:1: connection refused")}
+        "scenarios.run.external_servers.probe_backends",
+        lambda questions: {"kv": ProbeResult("h:1: connection refused")},
     )
     with pytest.raises(EnvironmentFailed, match=r"^--backend kv: h:1: connection refused$"):
         probe_external_servers(STALE, URLS, [RAFT], 1.0)

@@ -14,7 +14,7 @@ from cluster.clock import lab_clock
 from cluster.workload import run_clock
 from scenarios.card.faults import Fault
 from scenarios.run import standstill
-from scenarios.run.standstill import Standstill, StandstillOptions
+from scenarios.run.standstill import FreezeOptions, RunFreezer
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
 
@@ -44,7 +44,7 @@ async def _nothing() -> None:
 async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(standstill, "ANSWER_WITHIN_S", 0.0)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
-    lab_clock.make(str(tmp_path / "clock"))
+    lab_clock.create_clock_page(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
     timeline.processes.started("w1", 1)
     processes, told, over = FakeProcesses(), [], asyncio.Event()
@@ -55,12 +55,12 @@ async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, m
             over.set()
 
     servers = SimpleNamespace(awake=(), stand=_nothing, go_on=_nothing)
-    stands = Standstill(StandstillOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
+    stands = RunFreezer(FreezeOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         stands.begin(tasks)
-        timeline.heard("filled", "w1")
-        assert stands.asks
+        timeline.on_trace_event("filled", "w1")
+        assert stands.has_question
         await over.wait()
     assert told == [("stands", None), ("goes on", "nothing")]
     assert processes.calls == ["stop w1", "resume"]
-    assert timeline.coming == set()
+    assert timeline.pending == set()

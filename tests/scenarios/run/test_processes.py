@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from cluster.clock import lab_clock
-from cluster.clock.lab_clock import LabClockSetter
+from cluster.clock.lab_clock import LabClockWriter
 from cluster.processes.children import ShutdownResult
-from cluster.processes.exits import exit_of
+from cluster.processes.exits import describe_exit
 from cluster.processes.zygote import Continued, Report, Stopped
 from scenarios.lines import LineFile
 from scenarios.process_messages import Acting
@@ -44,7 +44,7 @@ class Kernel:
             self.signal(name, signal.SIGSTOP)
 
     async def shut_down(self, **_deadlines: float) -> ShutdownResult:
-        return ShutdownResult(frozenset(), exit_of(0))
+        return ShutdownResult(frozenset(), describe_exit(0))
 
 
 class Run:
@@ -54,8 +54,8 @@ class Run:
         self.kernel, self.heard = kernel, list[Report]()
         self.log = LineFile(place / "supervisor.jsonl")
         self.processes = Processes(place, place, self.log, lambda word: None, self.heard.append, lambda why: None)
-        lab_clock.make(str(place / "clock"))
-        self.processes.use_clock(LabClockSetter(str(place / "clock")))
+        lab_clock.create_clock_page(str(place / "clock"))
+        self.processes.use_clock(LabClockWriter(str(place / "clock")))
 
     async def settle(self) -> None:
         for _ in range(5):
@@ -65,7 +65,7 @@ class Run:
 @pytest.fixture
 async def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     kernel = Kernel()
-    monkeypatch.setattr(processes, "Children", lambda *_: kernel)
+    monkeypatch.setattr(processes, "ProcessOwner", lambda *_: kernel)
     run = Run(tmp_path, kernel)
     await run.processes.open(1, None)  # type: ignore[arg-type]
     yield run

@@ -10,8 +10,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault
-from scenarios.card.links import Link, Rule
-from scenarios.process_messages import Order, Route
+from scenarios.card.links import Link, LinkRule
+from scenarios.process_messages import Route, RunnerMessage
 from scenarios.records import Params
 from scenarios.run.proxies import Proxies, prepare
 
@@ -93,10 +93,10 @@ def test_server_without_a_port_cannot_be_proxied() -> None:
 
 
 def test_edge_sends_only_faulty_links_to_the_proxy() -> None:
-    sent: list[tuple[str, Order]] = []
+    sent: list[tuple[str, RunnerMessage]] = []
     with ExitStack() as stack:
         edge = proxies(stack).edges(lambda name, order: sent.append((name, order)))[1]
-    cut = Rule(LinkFault("redis", "w1", cut=True))
+    cut = LinkRule(LinkFault("redis", "w1", cut=True))
     edge.apply(3, {("redis", "w1"): cut})
     assert sent == [("x2", Route(3, (cut,)))]
 

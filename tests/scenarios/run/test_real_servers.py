@@ -14,8 +14,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.card.backends import needed_backends
-from scenarios.card.model import Card
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load, load_specs
 from scenarios.records import Records
 from scenarios.run.external_servers import check_external_servers
 from scenarios.run.runner import run
@@ -46,8 +46,8 @@ REAL: dict[str, Callable[[Path], AbstractContextManager[str]]] = {
 }
 
 
-def _reachable(card: Card, variant: str) -> bool:
-    toggles = card.toggles(variant)
+def _reachable(card: IncidentSpec, variant: str) -> bool:
+    toggles = card.variant_settings(variant)
     try:
         check_external_servers(card, toggles, dict.fromkeys(needed_backends(card.backend, toggles), ()))
     except UsageError:
@@ -56,17 +56,17 @@ def _reachable(card: Card, variant: str) -> bool:
 
 
 def _trials(*, reachable: bool) -> Iterator[object]:
-    for card in cards():
+    for card in load_specs():
         for variant in VERDICTS:
-            if needed_backends(card.backend, card.toggles(variant)) and _reachable(card, variant) is reachable:
+            if needed_backends(card.backend, card.variant_settings(variant)) and _reachable(card, variant) is reachable:
                 yield pytest.param(card, variant, id=f"{card.slug}-{variant}")
 
 
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=True)])
-def test_verdict_is_the_same_on_an_external_server(card: Card, variant: str, tmp_path: Path) -> None:
+def test_verdict_is_the_same_on_an_external_server(card: IncidentSpec, variant: str, tmp_path: Path) -> None:
     with ExitStack() as stack:
         options = []
-        for name, backend in needed_backends(card.backend, card.toggles(variant)).items():
+        for name, backend in needed_backends(card.backend, card.variant_settings(variant)).items():
             # One address is enough for a cluster. Independent servers are listed individually.
             count = 1 if backend.kind == "etcd" else backend.count
             folders = [tmp_path / f"{name}{i}" for i in range(count)]
@@ -153,8 +153,10 @@ def test_real_redis_primary_and_replica_are_partitioned_like_built_in_ones(tmp_p
 
 
 @pytest.mark.parametrize(("card", "variant"), [*_trials(reachable=False)])
-def test_faults_on_external_servers_are_rejected_before_the_run(card: Card, variant: str, tmp_path: Path) -> None:
-    wanted = needed_backends(card.backend, card.toggles(variant))
+def test_faults_on_external_servers_are_rejected_before_the_run(
+    card: IncidentSpec, variant: str, tmp_path: Path
+) -> None:
+    wanted = needed_backends(card.backend, card.variant_settings(variant))
     urls = {name: (f"{backend.kind}://127.0.0.1:1",) * backend.count for name, backend in wanted.items()}
     with pytest.raises(UsageError, match=r"requires servers that the run starts|cannot be replaced"):
         run(load(card.slug), RunOptions(variant, backends=urls), tmp_path)

@@ -30,7 +30,7 @@ def test_backoff_grows_and_stays_at_the_last_delay() -> None:
     service = Service(1, 2, 4)
     waits = []
     for _ in range(5):
-        assert service.restarts.left("db1")
+        assert service.restarts.schedule_restart("db1")
         waits.append(service.fire())
     assert waits == [1, 2, 4, 4, 4]
     assert service.started == ["db1"] * 5
@@ -38,15 +38,15 @@ def test_backoff_grows_and_stays_at_the_last_delay() -> None:
 
 def test_manual_start_or_stop_resets_the_backoff() -> None:
     service = Service(1, 2)
-    service.restarts.left("db1")
+    service.restarts.schedule_restart("db1")
     service.start("db1")  # manually, before the timer fires
-    service.restarts.ended("db1")
+    service.restarts.reset_backoff("db1")
     service.fire()
     assert service.started == ["db1"]  # the old timer does not restart a server that was stopped since
-    service.restarts.left("db1")
+    service.restarts.schedule_restart("db1")
     assert service.fire() == 1
 
 
 def test_no_restart_without_configured_delays() -> None:
-    assert not Service().restarts.left("db1")
-    assert not Service(1).restarts.left("db2")
+    assert not Service().restarts.schedule_restart("db1")
+    assert not Service(1).restarts.schedule_restart("db2")

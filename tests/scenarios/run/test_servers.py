@@ -10,11 +10,11 @@ import msgspec
 import pytest
 
 from cluster.backends.etcd.embedded import RaftGroup
-from cluster.backends.group import KINDS, Group, kind_of
+from cluster.backends.group import KINDS, Group, load_backend_kind
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.faults.plan import LinkFault
 from scenarios.card.backends import Backend
-from scenarios.card.links import Rule
+from scenarios.card.links import LinkRule
 from scenarios.records import Params
 from scenarios.run.servers import PeerLinks, Servers, check_packages, check_urls, prepare
 from tests.cluster.backends.etcd.real import ETCD
@@ -60,9 +60,9 @@ def test_setting_change_reaches_the_group_that_uses_it(tmp_path: Path) -> None:
         servers = prepared(tmp_path, stack, kv=KV)
         group = servers._groups["kv"]
         assert isinstance(group, RaftGroup)
-        servers.turn({**PARAMS.toggles, "lock": "redis"})
+        servers.apply_settings({**PARAMS.toggles, "lock": "redis"})
         assert group._policy.raft.election_min_us == 100_000
-        servers.turn({**PARAMS.toggles, "election_ms": "150"})
+        servers.apply_settings({**PARAMS.toggles, "election_ms": "150"})
         assert group._policy.raft.election_min_us == 300_000
 
 
@@ -101,7 +101,7 @@ def test_backend_urls_are_normalized() -> None:
 
 @pytest.mark.parametrize("kind", sorted(KINDS))
 def test_every_backend_kind_implements_the_module_interface(kind: str) -> None:
-    module = kind_of(kind)
+    module = load_backend_kind(kind)
     # Clients for external servers are optional packages.
     assert (module.URLS is None) is (not module.CHECK) is (not module.PACKAGES)
     assert module.PRELOADS
@@ -117,9 +117,9 @@ def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
         assert [url.partition(":")[0] for url in servers.urls["kv"]] == ["etcd"] * 3
         assert servers.edges == ()  # their link faults are applied by proxies
         assert [*map(len, servers.peers.values())] == [3]
-        servers.turn({**PARAMS.toggles, "lock": "redis"})
+        servers.apply_settings({**PARAMS.toggles, "lock": "redis"})
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
-            servers.turn({**PARAMS.toggles, "lock": "lease"})
+            servers.apply_settings({**PARAMS.toggles, "lock": "lease"})
         with pytest.raises(UsageError, match="there is no leader"):
             servers.resolve("kv.leader")
 
@@ -146,7 +146,7 @@ async def test_edge_reports_whether_its_servers_applied_a_rule(refuses: bool) ->
     cut = LinkFault("kv1", "kv2", cut=True)
     async with asyncio.TaskGroup() as tasks:
         edge.begin(tasks, lambda name, version: applied.append((name, version)), failed.append)
-        edge.apply(4, {("kv1", "kv2"): Rule(cut)})
+        edge.apply(4, {("kv1", "kv2"): LinkRule(cut)})
     assert peers.applied == [(cut,)]
     assert (applied, failed) == (([], ["kv1 did not put it in force"]) if refuses else ([("kv", 4)], []))
 
@@ -159,7 +159,7 @@ def test_missing_package_error_includes_the_install_command(
     monkeypatch: pytest.MonkeyPatch, kind: str, missing: str, instead: str
 ) -> None:
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None if name == missing else object())
-    monkeypatch.setattr("cluster.runtime.extras.remedy", lambda extra: f"pipx inject {extra}")
+    monkeypatch.setattr("cluster.runtime.extras.install_command", lambda extra: f"pipx inject {extra}")
     with pytest.raises(EnvironmentFailed) as caught:
         check_packages({"bus": Backend(use="x", kind=kind)}, {})
     assert (

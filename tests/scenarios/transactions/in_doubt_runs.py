@@ -60,7 +60,7 @@ def resolved(at_ms: float, kind: str = "aborted") -> dict[str, list[dict[str, An
     return lines
 
 
-def judged(
+def run_oracle(
     root: Path,
     lines: dict[str, list[dict[str, Any]]],
     told: Told | None = None,

@@ -43,7 +43,7 @@ async def test_paused_raft_leader_does_not_delay_decisions_for_long(tmp_path: Pa
     run = await watch(session, lambda run: sum(mark.event == "txn.settled" for mark in run.marks) >= IN_DOUBT)
     roles = [line for node in ("kv1", "kv2", "kv3") for line in Records(session.run_dir).trace(node, "raft.role")]
     leader = max((line for line in roles if line["role"] == "leader"), key=lambda line: line["mono_ns"])["process"]
-    session.ask(f"pause {leader} 3s")
+    session.submit(f"pause {leader} 3s")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None

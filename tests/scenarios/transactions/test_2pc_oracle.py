@@ -13,17 +13,17 @@ from tests.scenarios.transactions.in_doubt_runs import (
     OPEN,
     both,
     ended,
-    judged,
     prepared,
     refused,
     resolved,
     rules,
+    run_oracle,
     stepped,
 )
 
 
 def test_five_in_doubt_for_eight_seconds_are_five_violations(tmp_path: Path) -> None:
-    judgement = judged(tmp_path, resolved(9_000))
+    judgement = run_oracle(tmp_path, resolved(9_000))
     assert rules(judgement) == {"in_doubt": 5}
     assert judgement.violations[0].text == "t1: locked at banka for 8.1 s, at bankb for 8.1 s"
     assert judgement.violations[0].records[:2] == ("ledger/banka.jsonl:4", "ledger/banka.jsonl:9")
@@ -32,14 +32,14 @@ def test_five_in_doubt_for_eight_seconds_are_five_violations(tmp_path: Path) -> 
 
 
 def test_transfers_resolved_in_time_pass(tmp_path: Path) -> None:
-    judgement = judged(tmp_path, resolved(2_900))
+    judgement = run_oracle(tmp_path, resolved(2_900))
     assert rules(judgement) == {}
     assert all(judgement.coverage.values())
 
 
 def test_the_limit_follows_the_scale(tmp_path: Path) -> None:
-    assert rules(judged(tmp_path, resolved(2_901))) == {"in_doubt": 5}
-    assert rules(judged(tmp_path, resolved(2_901), scale=2.0)) == {}
+    assert rules(run_oracle(tmp_path, resolved(2_901))) == {"in_doubt": 5}
+    assert rules(run_oracle(tmp_path, resolved(2_901), scale=2.0)) == {}
 
 
 CUT_SHORT = "no transfer was interrupted by the end of the run"
@@ -49,7 +49,7 @@ CUT_SHORT = "no transfer was interrupted by the end of the run"
 def test_unresolved_transfer_is_a_violation_once_overdue(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
     lines = resolved(1_500)
     lines["banka"].append(prepared("t9", 9_700, -1))
-    judgement = judged(tmp_path, lines, end_ms=end_ms)
+    judgement = run_oracle(tmp_path, lines, end_ms=end_ms)
     assert (rules(judgement), judgement.finished[CUT_SHORT]) == (found, bool(found))
 
 
@@ -59,21 +59,21 @@ def test_commit_in_flight_at_the_end_is_not_missing_money(tmp_path: Path, end_ms
     lines = resolved(1_500)
     lines["banka"] += [prepared("t9", 9_700, -1), ended("t9", 9_750, -1, "committed")]
     lines["bankb"].append(prepared("t9", 9_700, 1))
-    assert rules(judged(tmp_path, lines, {"t9": "ok"}, end_ms=end_ms)) == found
+    assert rules(run_oracle(tmp_path, lines, {"t9": "ok"}, end_ms=end_ms)) == found
 
 
 def test_half_done_saga_at_the_end_is_not_missing_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"].append(stepped("t9", 9_700, -1, "take"))
-    assert rules(judged(tmp_path / "late", lines, end_ms=12_000)) == {"sum": 1}
-    young = judged(tmp_path / "young", lines, end_ms=9_800)
+    assert rules(run_oracle(tmp_path / "late", lines, end_ms=12_000)) == {"sum": 1}
+    young = run_oracle(tmp_path / "young", lines, end_ms=9_800)
     assert (rules(young), young.finished[CUT_SHORT]) == ({}, False)
 
 
 def test_mixed_commit_and_abort_is_torn_and_loses_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"][7] = ended("t1", 1_400, -1, "committed")
-    found = judged(tmp_path, lines)
+    found = run_oracle(tmp_path, lines)
     assert rules(found) == {"torn": 1, "sum": 1}
     assert [evidence.text for evidence in found.violations] == [
         "t1: committed at banka by c1, aborted at bankb by c1",
@@ -85,7 +85,7 @@ def test_money_is_not_missing_between_the_two_commits(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"][7:12] = [ended(txn, 1_400, -1, "committed") for txn in OPEN]
     lines["bankb"][7:12] = [ended(txn, 1_600, 1, "committed") for txn in OPEN]
-    assert rules(judged(tmp_path, lines, {"t1": "ok"})) == {}
+    assert rules(run_oracle(tmp_path, lines, {"t1": "ok"})) == {}
 
 
 @pytest.mark.parametrize(
@@ -93,7 +93,7 @@ def test_money_is_not_missing_between_the_two_commits(tmp_path: Path) -> None:
     [({"t1": "ok"}, 1), ({"t1": "fail"}, 0), ({"t1": "info"}, 0), ({"t6": "fail"}, 1), ({"t6": "ok"}, 0)],
 )
 def test_reported_outcome_must_match_the_ledgers(tmp_path: Path, told: dict[str, str], broken: int) -> None:
-    assert rules(judged(tmp_path, resolved(1_500), told)).get("word", 0) == broken
+    assert rules(run_oracle(tmp_path, resolved(1_500), told)).get("word", 0) == broken
 
 
 @pytest.mark.parametrize(
@@ -108,12 +108,12 @@ def test_reported_outcome_must_match_the_ledgers(tmp_path: Path, told: dict[str,
 def test_unrequested_change_is_a_violation(tmp_path: Path, bank: str, line: dict[str, Any]) -> None:
     lines = resolved(1_500)
     lines[bank].append(line)
-    assert rules(judged(tmp_path, lines))["strange"] == 1
+    assert rules(run_oracle(tmp_path, lines))["strange"] == 1
 
 
 def test_run_without_transfers_before_the_crash_is_inconclusive(tmp_path: Path) -> None:
     lines = {bank: [line for line in ledger if line["txn"] != "t8"] for bank, ledger in resolved(9_000).items()}
-    assert not judged(tmp_path, lines).coverage["transfers succeeded before the crash"]
+    assert not run_oracle(tmp_path, lines).coverage["transfers succeeded before the crash"]
 
 
 def test_half_done_saga_is_a_violation_once_overdue(tmp_path: Path) -> None:
@@ -122,10 +122,10 @@ def test_half_done_saga_is_a_violation_once_overdue(tmp_path: Path) -> None:
         "bankb": [stepped(txn, 9_100, 1, "give") for txn in OPEN],
     }
     taken["bankb"].append(refused("t7", 9_600, 1))
-    whole = judged(tmp_path / "whole", taken)
+    whole = run_oracle(tmp_path / "whole", taken)
     assert rules(whole) == {}
     assert all(whole.coverage.values())
-    lacking = judged(tmp_path / "half", {"banka": taken["banka"], "bankb": taken["bankb"][1:]})
+    lacking = run_oracle(tmp_path / "half", {"banka": taken["banka"], "bankb": taken["bankb"][1:]})
     assert rules(lacking) == {"sum": 1}
     assert lacking.violations[0].text.endswith("at the end of the run")
 
@@ -134,25 +134,25 @@ def test_reversed_debit_leaves_no_violation(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"] += [stepped("t9", 9_700, -1, "take"), stepped("t9", 9_800, 1, "give_back")]
     lines["bankb"].append(refused("t9", 9_750, 1))
-    assert rules(judged(tmp_path, lines, {"t9": "fail"})) == {}
-    assert rules(judged(tmp_path, lines, {"t9": "ok"})) == {"word": 1}
+    assert rules(run_oracle(tmp_path, lines, {"t9": "fail"})) == {}
+    assert rules(run_oracle(tmp_path, lines, {"t9": "ok"})) == {"word": 1}
 
 
 def test_four_open_transfers_are_inconclusive(tmp_path: Path) -> None:
     lines = resolved(9_000)
     for bank in lines:
         lines[bank] = [line for line in lines[bank] if line["txn"] != "t1"]
-    assert not judged(tmp_path / "five", lines).coverage["5 or more transfers were open at the coordinator crash"]
-    assert judged(tmp_path / "one", lines, kill_point="one_in_doubt").coverage[
+    assert not run_oracle(tmp_path / "five", lines).coverage["5 or more transfers were open at the coordinator crash"]
+    assert run_oracle(tmp_path / "one", lines, kill_point="one_in_doubt").coverage[
         "1 or more transfers were open at the coordinator crash"
     ]
 
 
 def test_run_without_transfers_after_the_restart_is_inconclusive(tmp_path: Path) -> None:
     lines = {bank: [line for line in ledger if line["txn"] != "t6"] for bank, ledger in resolved(9_000).items()}
-    assert not judged(tmp_path, lines).coverage["transfers resumed after the coordinator restarted"]
+    assert not run_oracle(tmp_path, lines).coverage["transfers resumed after the coordinator restarted"]
 
 
 def test_empty_run_is_inconclusive(tmp_path: Path) -> None:
-    judgement = judged(tmp_path, both(prepared, "t1", BACK + 1))
+    judgement = run_oracle(tmp_path, both(prepared, "t1", BACK + 1))
     assert not any(judgement.coverage.values())

@@ -11,7 +11,7 @@ from scenarios.kit.calls import OK
 from scenarios.kit.ledger import Ledger
 from scenarios.records import Records
 from scenarios.transactions._2pc_in_doubt.bank import BUSY, NO, Bank
-from scenarios.transactions._2pc_in_doubt.bankbook import Bankbook, Prepared
+from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Prepared
 
 ACCOUNTS = {"A1": 100, "A2": 100}
 SOON_S = 0.01
@@ -22,8 +22,8 @@ class Over(Exception):
 
 
 @asynccontextmanager
-async def a_bank(root: Path, lock_wait_s: float = 30.0) -> AsyncIterator[tuple[Bank, Bankbook]]:
-    book = Bankbook(str(root / "banka.sqlite"), ACCOUNTS)
+async def a_bank(root: Path, lock_wait_s: float = 30.0) -> AsyncIterator[tuple[Bank, BankDatabase]]:
+    book = BankDatabase(str(root / "banka.sqlite"), ACCOUNTS)
     try:
         async with asyncio.TaskGroup() as tasks:
             bank = Bank(book, Ledger.open(root / "ledger" / "banka.jsonl", tasks), lock_wait_s)
@@ -96,7 +96,7 @@ async def test_entries_missing_after_a_crash_are_copied_to_the_ledger(tmp_path: 
 async def test_heuristic_abort_contradicts_a_commit_decision(tmp_path: Path) -> None:
     async with a_bank(tmp_path) as (bank, book):
         await bank.prepare(prepare("t1"))
-        giving_up = asyncio.create_task(bank.give_up(SOON_S))
+        giving_up = asyncio.create_task(bank.abort_heuristically(SOON_S))
         # The waiter gets the account after the heuristic abort.
         assert (await bank.prepare(prepare("t2")))[0] == OK
         giving_up.cancel()

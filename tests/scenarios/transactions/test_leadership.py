@@ -28,8 +28,8 @@ async def test_first_candidate_leads_while_it_renews() -> None:
     scene = Scene()
     one, other = scene.contender("one"), scene.contender("other")
     for scene.now_ms in range(0, 5_000, 250):
-        await one.turn()
-        await other.turn()
+        await one.try_acquire_or_renew()
+        await other.try_acquire_or_renew()
         assert (one.held, other.held) == (True, False)
     assert scene.told == ["one"]
 
@@ -37,16 +37,16 @@ async def test_first_candidate_leads_while_it_renews() -> None:
 async def test_standby_takes_over_only_after_a_full_lease() -> None:
     scene = Scene()
     one, other = scene.contender("one"), scene.contender("other")
-    await one.turn()
-    await other.turn()  # the standby's timer starts here
+    await one.try_acquire_or_renew()
+    await other.try_acquire_or_renew()  # the standby's timer starts here
     scene.now_ms = LEASE_MS - 1
-    await other.turn()
+    await other.try_acquire_or_renew()
     assert not other.held
     scene.now_ms = LEASE_MS
     assert not one.held  # it steps down before the standby can take over
-    await other.turn()
+    await other.try_acquire_or_renew()
     assert other.held
-    await one.turn()  # the old leader resumes
+    await one.try_acquire_or_renew()  # the old leader resumes
     assert (one.held, other.held) == (False, True)
     assert scene.told == ["one", "other"]
 
@@ -54,26 +54,26 @@ async def test_standby_takes_over_only_after_a_full_lease() -> None:
 async def test_only_one_of_two_candidates_acquires_a_free_lease() -> None:
     scene = Scene()
     contenders = [scene.contender(name) for name in "abc"]
-    await asyncio.gather(*(contender.turn() for contender in contenders))
+    await asyncio.gather(*(contender.try_acquire_or_renew() for contender in contenders))
     assert [contender.held for contender in contenders].count(True) == 1
     assert len(scene.told) == 1
 
 
 async def test_restarted_process_is_a_new_candidate() -> None:
     scene = Scene()
-    await scene.contender("one").turn()
+    await scene.contender("one").try_acquire_or_renew()
     again = scene.contender("one")
-    await again.turn()
+    await again.try_acquire_or_renew()
     assert not again.held
 
 
 async def test_renewal_with_a_lost_response_does_not_count() -> None:
     scene = Scene()
     one = scene.contender("one")
-    await one.turn()
+    await one.try_acquire_or_renew()
     scene.kv.lost_answers = 1
     scene.now_ms = LEASE_MS
-    await one.turn()
+    await one.try_acquire_or_renew()
     assert not one.held
-    await one.turn()
+    await one.try_acquire_or_renew()
     assert one.held

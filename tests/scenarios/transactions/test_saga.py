@@ -15,16 +15,16 @@ from cluster.backends.etcd.port import Kv
 from cluster.backends.etcd.raft_client import RaftKv
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
 from scenarios.transactions.saga_no_compensation.saga import (
-    OVER,
+    FINAL_PHASES,
     Plan,
     Saga,
     Step,
-    given_up,
+    abandon,
+    confirm_action,
     next_action,
-    was_refused,
-    went_well,
+    reject_step,
 )
-from scenarios.transactions.saga_no_compensation.saga_log import Overtaken, SagaLog
+from scenarios.transactions.saga_no_compensation.saga_log import SagaConflict, SagaLog
 from tests.cluster.backends.etcd.group import Running
 
 PLAN = (Step("flight", "undo_flight"), Step("mail"), Step("room", "undo_room"), Step("car"))
@@ -35,7 +35,7 @@ def played(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
     saga, actions = Saga("s", {}), []
     while (action := next_action(plan, saga)) is not None:
         actions.append(action)
-        saga = was_refused(plan, saga) if action == refused else went_well(plan, saga)
+        saga = reject_step(plan, saga) if action == refused else confirm_action(plan, saga)
     return actions, saga
 
 
@@ -68,7 +68,7 @@ def test_plan_without_compensations_ends_immediately() -> None:
 
 
 def test_abandoned_saga_is_stuck() -> None:
-    saga = given_up(was_refused(PLAN, went_well(PLAN, Saga("s", {}))))
+    saga = abandon(reject_step(PLAN, confirm_action(PLAN, Saga("s", {}))))
     assert (saga.phase, next_action(PLAN, saga)) == ("stuck", None)
 
 
@@ -81,7 +81,7 @@ def test_exactly_the_completed_steps_are_compensated_once(undoes: list[bool], re
     assert [action for action in actions if action[0] == "u"] == (
         [] if refused >= len(plan) else [f"u{i}" for i in reversed(range(stood)) if undoes[i]]
     )
-    assert saga.phase in OVER
+    assert saga.phase in FINAL_PHASES
 
 
 # Saga log
@@ -105,12 +105,12 @@ async def test_log_accepts_one_writer_per_version_and_lists_unfinished_sagas(kv:
     assert await log.begin(first)
     assert await log.begin(second)
     assert not await log.begin(first)  # a duplicate request
-    forward = went_well(PLAN, first)
+    forward = confirm_action(PLAN, first)
     await log.write(forward)
-    with pytest.raises(Overtaken):
-        await log.write(was_refused(PLAN, first))  # a writer with a stale state
+    with pytest.raises(SagaConflict):
+        await log.write(reject_step(PLAN, first))  # a writer with a stale state
     assert await log.unfinished() == [forward, second]
-    await log.write(given_up(second))
+    await log.write(abandon(second))
     assert await log.unfinished() == [forward]
     assert await SagaLog(kv, "another run:").unfinished() == []
 

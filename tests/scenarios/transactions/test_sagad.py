@@ -12,7 +12,7 @@ import pytest
 from scenarios.kit.calls import OK, serve
 from scenarios.kit.process import Process
 from scenarios.transactions.saga_no_compensation import journey
-from scenarios.transactions.saga_no_compensation.saga import OVER, Saga
+from scenarios.transactions.saga_no_compensation.saga import FINAL_PHASES, Saga
 from scenarios.transactions.saga_no_compensation.saga_log import SagaLog
 from scenarios.transactions.saga_no_compensation.sagad import Orchestrator
 
@@ -37,11 +37,11 @@ class Log:
     async def write(self, saga: Saga) -> None:
         assert self.sagas[saga.id].version == saga.version - 1
         self.sagas[saga.id] = saga
-        if saga.phase in OVER:
+        if saga.phase in FINAL_PHASES:
             self.over.set()
 
     async def unfinished(self) -> list[Saga]:
-        return [saga for saga in self.sagas.values() if saga.phase not in OVER]
+        return [saga for saga in self.sagas.values() if saga.phase not in FINAL_PHASES]
 
 
 class World:
@@ -98,7 +98,7 @@ async def played(folder: Path, *sagas: Saga, **world: Any) -> tuple[World, Log]:
             found.append(World(folder, tasks, **world))
             await found[0].open()
             orchestrator = Orchestrator(found[0].process, cast(SagaLog, log))
-            await (orchestrator.go_on() if sagas else orchestrator.begin(BOOKING))
+            await (orchestrator.resume_unfinished() if sagas else orchestrator.begin(BOOKING))
             await log.over.wait()
             raise Over
     return found[0], log

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisions, ReplicatedDecisions
-from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhase
+from scenarios.transactions._2pc_in_doubt.decisions import LocalDecisionLog, ReplicatedDecisionLog
+from scenarios.transactions._2pc_in_doubt.two_phase import TwoPhaseCommit
 from tests.scenarios.memory_kv import MemoryKv
 from tests.scenarios.transactions.two_banks import PARTS, Killed, Scene, SomeProcess, die, two_banks
 
@@ -16,13 +16,13 @@ TOO_MUCH = {**PARTS, "banka": {"account": "A1", "cents": -300}}
 NOBODY = {**PARTS, "bankb": {"account": "B9", "cents": 30}}
 
 
-def coordinator(scene: Scene, decisions: Any, process: Any = None) -> TwoPhase:
-    return TwoPhase(process or SomeProcess(), decisions, scene.peers)  # type: ignore[arg-type]
+def coordinator(scene: Scene, decisions: Any, process: Any = None) -> TwoPhaseCommit:
+    return TwoPhaseCommit(process or SomeProcess(), decisions, scene.peers)  # type: ignore[arg-type]
 
 
 async def test_both_banks_commit(tmp_path: Path) -> None:
     async with two_banks(tmp_path) as scene:
-        assert await coordinator(scene, LocalDecisions(tmp_path / "log")).transfer("t1", PARTS)
+        assert await coordinator(scene, LocalDecisionLog(tmp_path / "log")).transfer("t1", PARTS)
         assert scene.states("t1") == ("committed", "committed")
         assert scene.balances() == (70, 130)
 
@@ -30,7 +30,7 @@ async def test_both_banks_commit(tmp_path: Path) -> None:
 @pytest.mark.parametrize("parts", [TOO_MUCH, NOBODY])
 async def test_one_no_vote_aborts(tmp_path: Path, parts: Any) -> None:
     async with two_banks(tmp_path) as scene:
-        assert not await coordinator(scene, LocalDecisions(tmp_path / "log")).transfer("t1", parts)
+        assert not await coordinator(scene, LocalDecisionLog(tmp_path / "log")).transfer("t1", parts)
         assert "committed" not in scene.states("t1")
         assert scene.balances() == (100, 100)
         assert [book.in_doubt() for book in scene.books.values()] == [[], []]
@@ -43,7 +43,7 @@ async def test_missing_vote_counts_as_no_and_the_prepare_is_aborted(tmp_path: Pa
         async def hear_again() -> None:
             deaf.deaf = False
 
-        decisions = LocalDecisions(tmp_path / "log")
+        decisions = LocalDecisionLog(tmp_path / "log")
         deaf.deaf = True
         transferring = coordinator(scene, _After(decisions, hear_again))
         assert not await transferring.transfer("t1", PARTS)
@@ -73,7 +73,7 @@ async def test_successor_recovers_the_logged_decision(
     kv = MemoryKv()
 
     def decisions() -> Any:
-        return ReplicatedDecisions(kv, "") if replicated else LocalDecisions(tmp_path / "log")
+        return ReplicatedDecisionLog(kv, "") if replicated else LocalDecisionLog(tmp_path / "log")
 
     async with two_banks(tmp_path) as scene:
         with pytest.raises(Killed):
@@ -89,9 +89,9 @@ async def test_standby_without_the_log_tears_a_decided_transfer(tmp_path: Path) 
     async with two_banks(tmp_path) as scene:
         with pytest.raises(Killed):
             await coordinator(
-                scene, LocalDecisions(tmp_path / "c1"), SomeProcess({"txn.first_bank_told": die})
+                scene, LocalDecisionLog(tmp_path / "c1"), SomeProcess({"txn.first_bank_told": die})
             ).transfer("t1", PARTS)
-        await coordinator(scene, LocalDecisions(tmp_path / "c2")).sweep()
+        await coordinator(scene, LocalDecisionLog(tmp_path / "c2")).sweep()
         assert scene.states("t1") == ("committed", "aborted")
         assert sum(balance or 0 for balance in scene.balances()) == 170
 
@@ -99,8 +99,8 @@ async def test_standby_without_the_log_tears_a_decided_transfer(tmp_path: Path) 
 async def test_slow_coordinator_adopts_the_other_ones_decision(tmp_path: Path) -> None:
     kv = MemoryKv()
     async with two_banks(tmp_path) as scene:
-        other = coordinator(scene, ReplicatedDecisions(kv, ""))
-        slow = coordinator(scene, ReplicatedDecisions(kv, ""), SomeProcess({"txn.all_votes_yes": other.sweep}))
+        other = coordinator(scene, ReplicatedDecisionLog(kv, ""))
+        slow = coordinator(scene, ReplicatedDecisionLog(kv, ""), SomeProcess({"txn.all_votes_yes": other.sweep}))
         assert not await slow.transfer("t1", PARTS)
         assert scene.states("t1") == ("aborted", "aborted")
 
@@ -108,7 +108,7 @@ async def test_slow_coordinator_adopts_the_other_ones_decision(tmp_path: Path) -
 async def test_sweep_skips_transfers_in_progress(tmp_path: Path) -> None:
     async with two_banks(tmp_path) as scene:
         process = SomeProcess()
-        one = coordinator(scene, LocalDecisions(tmp_path / "log"), process)
+        one = coordinator(scene, LocalDecisionLog(tmp_path / "log"), process)
         process._at["txn.all_votes_yes"] = one.sweep
         assert await one.transfer("t1", PARTS)
         assert [event for event, _ in process.events] == ["txn.all_votes_yes", "txn.first_bank_told"]

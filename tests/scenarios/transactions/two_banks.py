@@ -8,11 +8,11 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Any
 
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 from scenarios.kit.calls import Answer
 from scenarios.kit.ledger import Ledger
 from scenarios.transactions._2pc_in_doubt.bank import Bank
-from scenarios.transactions._2pc_in_doubt.bankbook import Bankbook
+from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase
 
 PARTS = {"banka": {"account": "A1", "cents": -30}, "bankb": {"account": "B1", "cents": 30}}
 
@@ -31,7 +31,7 @@ class DirectCaller:
     async def call(self, method: str, **args: Any) -> Answer:
         status, body = await getattr(self._bank, method)(args)
         if self.deaf:
-            raise Undecided("no answer")
+            raise OutcomeUnknown("no answer")
         return Answer(0, status, body)
 
     call_until_answered = call
@@ -66,7 +66,7 @@ class _Over(Exception):
 class Scene:
     def __init__(self, root: Path, tasks: asyncio.TaskGroup) -> None:
         self.books = {
-            bank: Bankbook(str(root / f"{bank}.sqlite"), {f"{bank[-1].upper()}{n}": 100 for n in (1, 2)})
+            bank: BankDatabase(str(root / f"{bank}.sqlite"), {f"{bank[-1].upper()}{n}": 100 for n in (1, 2)})
             for bank in PARTS
         }
         ledgers = {bank: Ledger.open(root / "ledger" / f"{bank}.jsonl", tasks) for bank in PARTS}

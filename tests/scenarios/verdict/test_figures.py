@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.card.alerts import Alert, alert_errors
 from scenarios.records import Records
-from scenarios.verdict.figures import EVALUATION_INTERVAL_NS, NS, SourceRecord, Watch, fired
+from scenarios.verdict.figures import EVALUATION_INTERVAL_NS, NS, AlertEvaluator, SourceRecord, find_fired_alerts
 from tests.scenarios.hand_made import run_dir
 from tests.scenarios.run_dirs import write_lines
 
@@ -76,29 +76,29 @@ READ = [
     ],
 )
 def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord], value: float | None) -> None:
-    watch = Watch(alert(measure), 0)
+    watch = AlertEvaluator(alert(measure), 0)
     for record in records:
-        watch.take(record)
+        watch.add(record)
     assert watch.value(10 * NS) == value
 
 
 def test_metric_can_be_relative_to_the_baseline() -> None:
-    watch = Watch(alert("count ledger:charged", "< -5", against="quiet"), 0, quiet=4)
+    watch = AlertEvaluator(alert("count ledger:charged", "< -5", against="quiet"), 0, quiet=4)
     for record in CHARGED:
-        watch.take(record)
+        watch.add(record)
     assert watch.value(10 * NS) == -25
 
 
 def test_durations_are_independent_of_the_time_scale() -> None:
-    assert Watch(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS) == 2
+    assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS) == 2
 
 
 def test_alert_fires_after_its_condition_has_lasted() -> None:
-    watch = Watch(alert("silence history:ok", "> 1", lasting_s=2), 0)
+    watch = AlertEvaluator(alert("silence history:ok", "> 1", lasting_s=2), 0)
     for look in range(100):
-        watch.look(look * EVALUATION_INTERVAL_NS)
+        watch.check(look * EVALUATION_INTERVAL_NS)
         if look == 20:  # the condition held for less than two seconds
-            watch.take(said(2, "history/w1:ok"))
+            watch.add(said(2, "history/w1:ok"))
     assert watch.fired is not None
     assert (watch.fired.at_s, watch.fired.says) == (5.1, "3.1 of them")
 
@@ -109,8 +109,10 @@ def test_alerts_are_read_from_a_run_directory(tmp_path: Path) -> None:
     ]
     root = run_dir(tmp_path / "run", "stale-lock-holder", "broken", {}, [], ledger_payd=charges)
     paged = alert("surplus ledger/payd:charged by order")
-    assert fired([paged], Records(root)) == (), "nobody says when the run began"
+    assert find_fired_alerts([paged], Records(root)) == (), "nobody says when the run began"
     write_lines(root / "phases.jsonl", [{"phase": "running", "mono_ns": NS}, {"phase": "ending", "mono_ns": 6 * NS}])
-    assert [(one.name, one.at_s, one.says) for one in fired([paged], Records(root))] == [("Paged", 3.0, "1 of them")]
+    assert [(one.name, one.at_s, one.says) for one in find_fired_alerts([paged], Records(root))] == [
+        ("Paged", 3.0, "1 of them")
+    ]
     (root / "ledger" / "payd.jsonl").write_text("no record\n")
-    assert fired([paged], Records(root)) == ()
+    assert find_fired_alerts([paged], Records(root)) == ()

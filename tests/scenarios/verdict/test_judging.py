@@ -13,8 +13,8 @@ from scenarios.catalog import load
 from scenarios.lines import LineFile, on_lost_record
 from scenarios.records.outcome import Outcome
 from scenarios.run import runner
-from scenarios.verdict.judging import judge, last_good_pair, other_side, raw_line, seal, verify
-from scenarios.verdict.report import pair, words_of_pair, words_of_run
+from scenarios.verdict.judging import find_counterpart, judge, last_good_pair, raw_line, verify, write_verdict
+from scenarios.verdict.report import compare_pair, format_pair, format_run
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run, write_ledger, write_lines
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
@@ -107,7 +107,7 @@ def test_failed_run_is_an_error_regardless_of_its_records(tmp_path: Path) -> Non
 
 def sealed(root: Path) -> Path:
     run_dir = stale_lock_run(root, TWICE)
-    seal(run_dir, judged(run_dir))
+    write_verdict(run_dir, judged(run_dir))
     return run_dir
 
 
@@ -178,7 +178,7 @@ def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> 
     outcome = runner._judge_and_seal(load("stale-lock-holder"), made, 1.0, "", ())
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
     assert outcome.unwritten == f"cannot write {made}/verdict.json: Is a directory"
-    assert f"  ! {outcome.unwritten}" in words_of_run(outcome).splitlines()
+    assert f"  ! {outcome.unwritten}" in format_run(outcome).splitlines()
     assert not (made / ".verdict.json").exists()
 
 
@@ -201,7 +201,7 @@ def test_good_pair_is_the_newest_fail_and_pass_with_one_seed(tmp_path: Path) -> 
         )
         outcome = judged(run_dir)
         told = replace(outcome.violations, count=count) if outcome.violations.count else outcome.violations
-        seal(run_dir, replace(outcome, seed=seed, violations=told))
+        write_verdict(run_dir, replace(outcome, seed=seed, violations=told))
         return run_dir
 
     assert last_good_pair(tmp_path, "stale-lock-holder") is None
@@ -218,20 +218,20 @@ def test_good_pair_is_the_newest_fail_and_pass_with_one_seed(tmp_path: Path) -> 
 def test_a_run_is_compared_with_the_other_side_of_its_pair(tmp_path: Path) -> None:
     def made(time: str, variant: str, seed: int) -> Path:
         run_dir = stale_lock_run(tmp_path / f"20260101-{time}.000-stale-lock-holder-{variant}", TWICE)
-        seal(run_dir, replace(judged(run_dir), variant=variant, seed=seed))
+        write_verdict(run_dir, replace(judged(run_dir), variant=variant, seed=seed))
         return run_dir
 
     first, cured = made("100000", "broken", 1), made("100001", "canonical", 1)
     again, cured_again = made("110000", "broken", 1), made("110001", "canonical", 1)
     alone = made("120000", "broken", 2)
-    assert [other_side(run_dir) for run_dir in (first, cured, again, cured_again, alone)] == [
+    assert [find_counterpart(run_dir) for run_dir in (first, cured, again, cured_again, alone)] == [
         cured,
         first,
         cured_again,
         again,
         None,
     ]
-    assert other_side(tmp_path) is None
+    assert find_counterpart(tmp_path) is None
 
 
 def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
@@ -239,10 +239,10 @@ def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
     card = load("stale-lock-holder").card
     broken = judged(stale_lock_run(tmp_path / "broken", TWICE))
     canonical = judged(stale_lock_run(tmp_path / "canonical", CURED, "on"))
-    found = pair(card, broken, canonical)
+    found = compare_pair(card, broken, canonical)
     assert (found.good, found.same_faults) == (False, True)
-    assert words_of_pair(found).endswith("✗ too few violations: 2, expected at least 10")
-    enough = pair(card, replace(broken, violations=replace(broken.violations, count=10)), canonical)
+    assert format_pair(found).endswith("✗ too few violations: 2, expected at least 10")
+    enough = compare_pair(card, replace(broken, violations=replace(broken.violations, count=10)), canonical)
     assert (enough.good, enough.why) == (True, "")
 
 

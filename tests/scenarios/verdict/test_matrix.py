@@ -8,16 +8,16 @@ import pytest
 
 import scenarios
 from cluster.core.errors import UsageError
-from scenarios.card.model import Card, read_card
-from scenarios.catalog import cards, load
+from scenarios.card.model import IncidentSpec, parse_spec
+from scenarios.catalog import load, load_specs
 from scenarios.records.outcome import Outcome, Violations
-from scenarios.verdict.matrix import Row, changes, name_of_run, row_of, table_of, words_of_matrix
+from scenarios.verdict.matrix import Row, build_row, build_table, format_matrix, name_of_run, plan_runs
 
 TEXT = (Path(scenarios.__file__).parent / "election/stale_lock_holder/incident.toml").read_text(encoding="utf-8")
 
 
-def with_matrix(rows: str, columns: str, more: str = "") -> Card:
-    return read_card(
+def with_matrix(rows: str, columns: str, more: str = "") -> IncidentSpec:
+    return parse_spec(
         TEXT.replace("[verdict]", f'[matrix]\nrows = "{rows}"\ncolumns = "{columns}"\n{more}\n[verdict]', 1), "f"
     )
 
@@ -36,41 +36,43 @@ def row(changed: str, verdict: str, count: int = 0, coverage: dict[str, bool] | 
         run_dir="",
         violations=Violations(count, {"stale": count} if count else {}, ()),
     )
-    return row_of(changed, outcome)
+    return build_row(changed, outcome)
 
 
-def all_runs(card: Card, verdict: str, count: int, **metrics: int) -> list[Row]:
-    return [row(name, verdict, count, **metrics) for name in ("broken", *map(name_of_run, changes(card)), "canonical")]
+def all_runs(card: IncidentSpec, verdict: str, count: int, **metrics: int) -> list[Row]:
+    return [
+        row(name, verdict, count, **metrics) for name in ("broken", *map(name_of_run, plan_runs(card)), "canonical")
+    ]
 
 
 def test_every_combination_is_run_once() -> None:
     card = load("one-quorum-stale").card
-    table = table_of(card, [])
+    table = build_table(card, [])
     assert table is not None
     cells = {(cell.row, cell.column): cell.changed for cell in table.cells}
     assert len(set(cells.values())) == len(cells) == 9
-    assert set(cells.values()) <= {"broken", *map(name_of_run, changes(card))}
+    assert set(cells.values()) <= {"broken", *map(name_of_run, plan_runs(card))}
     assert (cells["ONE", "ONE"], cells["ONE", "QUORUM"]) == ("read_level=ONE", "broken")
     assert cells["ALL", "ONE"] == "write_level=ALL read_level=ONE"
 
 
 def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
-    table = table_of(load("one-quorum-stale").card, [])
+    table = build_table(load("one-quorum-stale").card, [])
     assert table is not None
     replicas = {"ONE": 1, "QUORUM": 2, "ALL": 3}
     assert all(cell.starred == (replicas[cell.row] + replicas[cell.column] > 3) for cell in table.cells)
 
 
 def test_invalid_combination_is_skipped_with_a_reason() -> None:
-    left_out = {settings: why for settings, why in changes(with_matrix("lock", "fencing")).items() if why}
+    left_out = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
     assert list(left_out) == [("lock=redlock5", "fencing=on")]
     assert load("stale-lock-holder").card.conflict[0].why in left_out["lock=redlock5", "fencing=on"]
 
 
 def test_spec_without_a_matrix_has_no_combinations() -> None:
     card = load("stale-lock-holder").card
-    assert {len(settings) for settings in changes(card)} == {1}
-    assert table_of(card, []) is None
+    assert {len(settings) for settings in plan_runs(card)} == {1}
+    assert build_table(card, []) is None
 
 
 @pytest.mark.parametrize(
@@ -98,7 +100,7 @@ def test_table_shows_verdicts_in_cells_and_metrics_below() -> None:
     )
     rows = [row("broken", "FAIL", 9, late=0), row("fencing=on", "PASS", late=9), row("lock=raft", "FAIL", 10)]
     rows += [row("lock=raft fencing=on", "PASS", late=12), row("canonical", "PASS")]
-    assert words_of_matrix(rows, {"lock=redlock5 fencing=on": "no numbers"}, table_of(card, rows)).splitlines() == [
+    assert format_matrix(rows, {"lock=redlock5 fencing=on": "no numbers"}, build_table(card, rows)).splitlines() == [
         "Broken variant with one setting changed at a time:",
         "run                      verdict violations",
         "broken                   FAIL             9  9 × stale",
@@ -126,12 +128,12 @@ def test_combination_without_a_verdict_shows_the_reason() -> None:
         row("broken", "FAIL", 9),
         row("lock=raft fencing=on", "VACUOUS", coverage={"somebody paused": False, "all ran": True}),
     ]
-    lines = words_of_matrix(rows, {}, table_of(card, rows)).splitlines()
+    lines = format_matrix(rows, {}, build_table(card, rows)).splitlines()
     assert lines[3] == "lock=raft fencing=on VACUOUS          0  conditions not met: somebody paused"
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_widest_table_fits_80_columns(card: Card) -> None:
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
+def test_widest_table_fits_80_columns(card: IncidentSpec) -> None:
     rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.figures if card.matrix is not None else (), 9_999))
-    left_out = {name_of_run(settings): why for settings, why in changes(card).items() if why}
-    assert max(map(len, words_of_matrix(rows, left_out, table_of(card, rows)).splitlines())) <= 80
+    left_out = {name_of_run(settings): why for settings, why in plan_runs(card).items() if why}
+    assert max(map(len, format_matrix(rows, left_out, build_table(card, rows)).splitlines())) <= 80

@@ -17,7 +17,7 @@ from scenarios.watch.run_view import RunView
 async def main() -> None:
     session = await RunSession.open(RunRequest("stale-lock-holder", RunOptions(scale=4.0), sys.argv[1]))
     run, said = RunView(), False
-    async for batch in session.news():
+    async for batch in session.updates():
         run = fold_all(run, batch)
         if not said and run.processes["w1"].state == "paused":
             said = True

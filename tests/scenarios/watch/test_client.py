@@ -20,10 +20,10 @@ from scenarios.verdict.judging import last_runs, verify
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import GO, Clock
-from scenarios.watch.opening import told_of
+from scenarios.watch.opening import load_updates
 from scenarios.watch.request import RunOptions, RunRequest
-from scenarios.watch.run_view import RunView, position_to_window
-from tests.cluster.supervisor.labs import Watched, children_of, zygote_of
+from scenarios.watch.run_view import RunView, describe_window_position
+from tests.cluster.supervisor.labs import ProcessWatcher, children_of, zygote_of
 from tests.scenarios.faultline_runs import ROOT
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
@@ -40,7 +40,7 @@ async def watch(
 ) -> RunView:
     """Fold events into the view until `until` holds, and return the view."""
     run = run or RunView()
-    async for batch in session.news():
+    async for batch in session.updates():
         run = fold_all(run, batch)
         if until(run):
             break
@@ -65,10 +65,10 @@ async def test_live_view_matches_the_records_and_the_stored_verdict(tmp_path: Pa
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
     assert {row: cells[3].value for row, cells in run.rows.items()} == dict.fromkeys(run.rows, 2)
     assert len(run.rows) == 10
-    assert [position_to_window(run, fault) for fault in run.faults] == ["inside the window"]
+    assert [describe_window_position(run, fault) for fault in run.faults] == ["inside the window"]
     assert verify(session.run_dir).verdict == "FAIL"
     # The run loaded from its files is the same, except for the time and what its processes did after the last message.
-    again = fold_all(RunView(), told_of(load(SLUG).card, session.run_dir))
+    again = fold_all(RunView(), load_updates(load(SLUG).card, session.run_dir))
     assert (again.rows, again.counters, again.counts, again.faults) == (run.rows, run.counters, run.counts, run.faults)
     assert again.outcome == run.outcome
 
@@ -78,7 +78,7 @@ async def test_waiting_run_starts_on_go(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest(SLUG, RunOptions("broken", seed=5, waits=True), str(tmp_path)))
     run = await watch(session, lambda run: run.phase == "waiting" and processes_are_up(run))
     assert not run.went_ns
-    session.ask(GO)
+    session.submit(GO)
     run = await watch(session, run=run)
     await session.close()
     assert run.went_ns
@@ -99,7 +99,7 @@ async def test_manually_armed_failpoint_stops_its_process_there(tmp_path: Path) 
     """The planned fault, injected manually without waiting for the window, works and marks the run as changed."""
     session = await open_run(tmp_path, without=("faults",))
     await watch(session, lambda run: run.phase == "running")
-    session.ask("arm pay.before_charge@w1 pause 2.5s")
+    session.submit("arm pay.before_charge@w1 pause 2.5s")
     run = await watch(session, lambda run: run.answer)
     assert run.answer is not None
     assert run.answer.text.startswith("armed: ")
@@ -121,7 +121,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
     asked = RunOptions("broken", (), seed=5, scale=3.0)
     session = await RunSession.open(RunRequest("retry-double-charge", asked, str(tmp_path)))
     await watch(session, lambda run: run.phase == "running")
-    session.ask("drop-response checkout > payd 2")
+    session.submit("drop-response checkout > payd 2")
     run = await watch(session)
     await session.close()
     assert run.outcome is not None
@@ -134,7 +134,7 @@ async def test_manually_dropped_responses_are_retried(tmp_path: Path) -> None:
 async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: Path) -> None:
     session = await open_run(tmp_path)
     run = await watch(session, w1_is_paused)
-    session.ask("set fencing on")
+    session.submit("set fencing on")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
@@ -150,11 +150,11 @@ async def test_setting_changed_in_time_fixes_the_run_and_is_recorded(tmp_path: P
 async def test_manual_pause_inside_the_window_matches_the_planned_fault(tmp_path: Path) -> None:
     session = await open_run(tmp_path, without=("faults",))
     run = await watch(session, lambda run: run.opens)
-    session.ask("pause w1 2500ms")
+    session.submit("pause w1 2500ms")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
-    assert [(fault.do, fault.target, position_to_window(run, fault)) for fault in run.faults] == [
+    assert [(fault.do, fault.target, describe_window_position(run, fault)) for fault in run.faults] == [
         ("pause", "w1", "inside the window")
     ]
     assert (run.outcome.verdict, run.outcome.violations.count) == ("FAIL", 10)
@@ -164,7 +164,7 @@ async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Pat
     session = await open_run(tmp_path)
     run = await watch(session, lambda run: run.went_ns)
     for text in ("pause nobody", "set lock redlock5", "transfer w1", "restart payd"):
-        request = session.ask(text)
+        request = session.submit(text)
         run = await watch(session, lambda run, request=request: run.answer and run.answer.request == request, run)
         assert run.answer is not None
         assert not run.answer.ok, run.answer
@@ -175,7 +175,7 @@ async def test_invalid_commands_are_rejected_and_the_run_continues(tmp_path: Pat
 async def test_crashed_proxy_restarts(tmp_path: Path) -> None:
     session = await RunSession.open(RunRequest("retry-double-charge", RunOptions("canonical", seed=5), str(tmp_path)))
     run = await watch(session, lambda run: run.phase == "running")
-    session.ask("crash x1 200ms")
+    session.submit("crash x1 200ms")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
@@ -188,7 +188,7 @@ async def test_workers_survive_a_server_crash(tmp_path: Path) -> None:
     """The locks are lost with Redis, so the other worker does not have to wait for them to expire."""
     session = await open_run(tmp_path)
     run = await watch(session, w1_is_paused)
-    session.ask("crash redis fraud 300ms")
+    session.submit("crash redis fraud 300ms")
     run = await watch(session, run=run)
     await session.close()
     assert run.outcome is not None
@@ -217,11 +217,11 @@ async def test_command_during_shutdown_is_rejected(tmp_path: Path) -> None:
     """The stopped zygote delays the shutdown, during which no fault can begin or end."""
     session = await open_run(tmp_path)
     run = await watch(session, w1_is_paused)
-    session.ask("crash w2 3s")
+    session.submit("crash w2 3s")
     run = await watch(session, lambda run: run.processes["w2"].state == "gone", run)
     os.kill(zygote_of(session.pid), signal.SIGSTOP)
     run = await watch(session, lambda run: run.phase == "ending", run)
-    session.ask("pause w1")
+    session.submit("pause w1")
     run = await watch(session, run=run)
     await session.close()
     assert run.answer is not None
@@ -238,7 +238,9 @@ async def test_invalid_setting_is_rejected_before_the_run_starts(tmp_path: Path)
 async def test_detaching_ends_the_run(tmp_path: Path) -> None:
     session = await open_run(tmp_path)
     await watch(session, w1_is_paused)
-    with closing(Watched([session.pid, *children_of(session.pid), *children_of(zygote_of(session.pid))])) as family:
+    with closing(
+        ProcessWatcher([session.pid, *children_of(session.pid), *children_of(zygote_of(session.pid))])
+    ) as family:
         await session.close()
         assert family.still_there() == []
     assert not (session.run_dir / "verdict.json").exists()
@@ -264,7 +266,7 @@ def test_killed_ui_process_leaves_nothing_behind(tmp_path: Path) -> None:
     assert front.stdout is not None
     with front, closing(front.stdout) as said:
         runner = int(said.readline())
-        with closing(Watched([runner, *children_of(runner), *children_of(zygote_of(runner))])) as family:
+        with closing(ProcessWatcher([runner, *children_of(runner), *children_of(zygote_of(runner))])) as family:
             front.send_signal(signal.SIGKILL)
             assert family.still_there() == []
 
@@ -274,7 +276,7 @@ async def test_clock_advances_while_no_records_are_written(tmp_path: Path) -> No
     session = await open_run(tmp_path)
     await watch(session, w1_is_paused)
     clocks: list[int] = []
-    async for batch in session.news():
+    async for batch in session.updates():
         clocks += [one.mono_ns for one in batch if isinstance(one, Clock)]
         if len(clocks) > 4:
             break

@@ -5,16 +5,16 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.demo import Demo, LargeNumber, Sentence
+from scenarios.card.demo import Caption, Demo, LargeNumber
 from scenarios.catalog import load
-from scenarios.watch.demo import number_of, sentence_of
+from scenarios.watch.demo import current_caption, headline_number
 from scenarios.watch.run_view import FaultSeen, RunView
 from tests.scenarios.watch.test_differences import BROKEN, CANONICAL
-from tests.tui.golden.kept_runs import incidents_at, kept
+from tests.tui.golden.kept_runs import incidents_at, load_recorded_runs
 
 
 def _demo() -> Demo:
-    demo = load(kept().slug).card.demo
+    demo = load(load_recorded_runs().slug).card.demo
     assert demo is not None
     return demo
 
@@ -22,7 +22,7 @@ def _demo() -> Demo:
 def test_captions_follow_the_records() -> None:
     moments = [0.05, 1.0, 1.6, 0.0]
     said = {
-        side: [sentence_of(incidents_at(at, (side,)).runs[side], _demo(), "") for at in moments]
+        side: [current_caption(incidents_at(at, (side,)).runs[side], _demo(), "") for at in moments]
         for side in ("broken", "canonical")
     }
     assert said["broken"][:2] == said["canonical"][:2]
@@ -33,7 +33,7 @@ def test_captions_follow_the_records() -> None:
 
 
 def test_no_caption_before_the_run_starts() -> None:
-    assert sentence_of(RunView(), _demo(), "") == ""
+    assert current_caption(RunView(), _demo(), "") == ""
 
 
 @pytest.mark.parametrize(
@@ -47,14 +47,14 @@ def test_no_caption_before_the_run_starts() -> None:
     ],
 )
 def test_large_number_matches_the_view(number: LargeNumber, broken: int | None, canonical: int | None) -> None:
-    assert (number_of(BROKEN, number), number_of(CANONICAL, number)) == (broken, canonical)
+    assert (headline_number(BROKEN, number), headline_number(CANONICAL, number)) == (broken, canonical)
 
 
 def test_duration_is_shown_unscaled() -> None:
     assert BROKEN.opened is not None
     since = replace(BROKEN.counters[1], value="80.2 s")
     counted = replace(BROKEN, opened=replace(BROKEN.opened, scale=4.0), counters=(BROKEN.counters[0], since))
-    assert number_of(counted, LargeNumber(title="", counter="charged", seconds=True)) == 20
+    assert headline_number(counted, LargeNumber(title="", counter="charged", seconds=True)) == 20
 
 
 def test_caption_numbers_have_thousands_separators() -> None:
@@ -64,11 +64,11 @@ def test_caption_numbers_have_thousands_separators() -> None:
         right="",
         wrong=(),
         counter=LargeNumber(title="", counter="charged"),
-        say=(Sentence(on="counter > 4", says="{number} and {bad}"),),
+        say=(Caption(on="counter > 4", says="{number} and {bad}"),),
     )
     many = replace(BROKEN, went_ns=1, counters=(BROKEN.counters[0], replace(BROKEN.counters[1], value=4_995)))
-    assert sentence_of(many, demo, "") == "4 995 and 0"
-    assert sentence_of(CANONICAL, demo, "") == ""
+    assert current_caption(many, demo, "") == "4 995 and 0"
+    assert current_caption(CANONICAL, demo, "") == ""
 
 
 def test_each_caption_stays_long_enough_to_read() -> None:
@@ -85,13 +85,13 @@ def test_each_caption_stays_long_enough_to_read() -> None:
         right="",
         wrong=(),
         counter=LargeNumber(title="", counter=""),
-        say=(*(Sentence(on=on, says=says) for on, says in moments.items()), Sentence(on="verdict:FAIL", says="gone")),
+        say=(*(Caption(on=on, says=says) for on, says in moments.items()), Caption(on="verdict:FAIL", says="gone")),
     )
     pause = FaultSeen(0, "pause", "db3", "", None, 15 * s, 17 * s)
     run = RunView(went_ns=10 * s, faults=(pause,), firsts={"trace/db1.jsonl:removing": 16 * s})
-    told = [sentence_of(replace(run, now_ns=now_s * s), demo, "") for now_s in (17, 18, 30)]
+    told = [current_caption(replace(run, now_ns=now_s * s), demo, "") for now_s in (17, 18, 30)]
     assert told == ["it stands still", "it is removed", "it is removed"], (
         "a later line of the card is not taken back by an earlier one"
     )
     judged = replace(run, now_ns=17 * s, outcome=incidents_at().runs["broken"].outcome)
-    assert sentence_of(judged, demo, "") == "gone", "the verdict is shown without delay"
+    assert current_caption(judged, demo, "") == "gone", "the verdict is shown without delay"

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from scenarios.card.view import Column, Stage, View
 from scenarios.catalog import load
 from scenarios.records.outcome import Outcome, Violations
-from scenarios.watch.differences import Change, Row, Texts, Value, differences, struck, text_of
-from scenarios.watch.messages import Opened
+from scenarios.watch.differences import Change, Row, Texts, Value, bad_in_both_runs, compare_runs, format_cell
+from scenarios.watch.messages import RunDescription
 from scenarios.watch.run_view import Cell, RunView
 from tests.tui.golden.kept_runs import incidents_at
 
@@ -26,7 +26,7 @@ VIEW = View(
 def _scene(
     rows: dict[str, tuple[object, ...]], counters: tuple[object, ...], verdict: str, violations: int, **toggles: str
 ) -> RunView:
-    opened = Opened(
+    opened = RunDescription(
         slug="x",
         variant="",
         toggles=toggles,
@@ -61,7 +61,7 @@ CANONICAL = _scene({"a": (1, 1), "b": (1, 1), "c": (1, None)}, (4, 2), "PASS", 0
 
 
 def test_improved_rows_come_first_and_equal_rows_are_merged() -> None:
-    found = differences(BROKEN, CANONICAL)
+    found = compare_runs(BROKEN, CANONICAL)
     assert found.columns == ("charges", "refused")
     assert found.rows == (Row(("a", "b"), (Change(Value("2", -1), Value("1")), Change(Value(), Value("1", 1)))),)
     assert found.of == 3
@@ -70,19 +70,19 @@ def test_improved_rows_come_first_and_equal_rows_are_merged() -> None:
 
 def test_fix_is_shown_only_for_a_passing_run() -> None:
     both = replace(CANONICAL, toggles={"lock": "raft", "ttl": "2"})
-    assert differences(BROKEN, CANONICAL).cure == ("lock",), "nothing else is different"
-    assert differences(BROKEN, both).cure == ()
-    assert differences(BROKEN, both, ("ttl=2",)).cure == ("ttl",)
-    assert differences(BROKEN, both, ("ttl=3",)).cure == ()
+    assert compare_runs(BROKEN, CANONICAL).cure == ("lock",), "nothing else is different"
+    assert compare_runs(BROKEN, both).cure == ()
+    assert compare_runs(BROKEN, both, ("ttl=2",)).cure == ("ttl",)
+    assert compare_runs(BROKEN, both, ("ttl=3",)).cure == ()
     came_to_nothing = replace(both, outcome=replace(both.outcome, verdict="VACUOUS"))
-    assert differences(BROKEN, came_to_nothing, ("ttl=2",)).cure == ()
+    assert compare_runs(BROKEN, came_to_nothing, ("ttl=2",)).cure == ()
 
 
 def test_unaffected_rows_are_omitted_when_others_are_affected() -> None:
     struck_elsewhere = replace(CANONICAL, rows={**CANONICAL.rows, "c": {0: Cell(1, 0), 1: Cell(1, 0)}})
-    assert [row.names for row in differences(BROKEN, struck_elsewhere).rows] == [("a", "b")]
+    assert [row.names for row in compare_runs(BROKEN, struck_elsewhere).rows] == [("a", "b")]
     unharmed = replace(BROKEN, rows={name: {0: Cell(1, 0)} for name in BROKEN.rows})
-    assert [row.names for row in differences(unharmed, struck_elsewhere).rows] == [("a", "b", "c")]
+    assert [row.names for row in compare_runs(unharmed, struck_elsewhere).rows] == [("a", "b", "c")]
 
 
 def test_column_is_shown_with_the_column_it_must_equal() -> None:
@@ -98,7 +98,7 @@ def test_column_is_shown_with_the_column_it_must_equal() -> None:
         )
         for run, europe in ((BROKEN, "e"), (CANONICAL, "u"))
     )
-    found = differences(*sides)
+    found = compare_runs(*sides)
     assert found.columns == ("Europe reads", "America reads")
     assert found.rows[0].changes == (Change(Value("e"), Value("u")), Change(Value("u", -1), Value("u", 1)))
 
@@ -114,7 +114,7 @@ def test_key_collision_shows_confirmed_and_charged_payments() -> None:
         )
         for run, values in ((BROKEN, (3, 1, 2)), (CANONICAL, (3, 3)))
     )
-    found = differences(*sides)
+    found = compare_runs(*sides)
     assert found.columns == ("confirmed", "charges", "replayed")
     assert found.rows[0].changes[1] == Change(Value("1", -1), Value("3", 1))
 
@@ -122,7 +122,7 @@ def test_key_collision_shows_confirmed_and_charged_payments() -> None:
 def test_rows_differing_only_in_numbers_are_merged_into_a_range() -> None:
     def told(numbers: range) -> tuple[Row, ...]:
         rows = {f"a{number}": {0: Cell(number, 0)} for number in numbers}
-        return differences(
+        return compare_runs(
             replace(BROKEN, rows=rows), replace(CANONICAL, rows={name: {0: Cell(1, 0)} for name in rows})
         ).rows
 
@@ -133,27 +133,27 @@ def test_rows_differing_only_in_numbers_are_merged_into_a_range() -> None:
 
 
 def test_deciding_counters_come_first() -> None:
-    totals = differences(BROKEN, CANONICAL).totals
+    totals = compare_runs(BROKEN, CANONICAL).totals
     assert list(totals) == ["violations", "charged", "sent"]
     assert totals["violations"] == Change(Value("2", -1), Value("0"))
 
 
 def test_column_that_is_worse_in_any_row_is_not_deciding() -> None:
     worse = replace(CANONICAL, rows={**CANONICAL.rows, "c": {0: Cell(3, 0)}})
-    assert differences(BROKEN, worse).columns == ("refused",)
+    assert compare_runs(BROKEN, worse).columns == ("refused",)
 
 
 def test_passing_run_has_no_values_marked_bad() -> None:
     few = replace(CANONICAL, outcome=replace(CANONICAL.outcome, violations=Violations(3, {}, ())))
-    assert differences(BROKEN, few).totals["violations"].canonical == Value("3")
+    assert compare_runs(BROKEN, few).totals["violations"].canonical == Value("3")
 
 
 def test_values_bad_in_both_runs_are_attributed_to_the_fault() -> None:
     handled = replace(
         CANONICAL, rows={**CANONICAL.rows, "a": {0: Cell(2, 0), 1: Cell(1, 0)}}, counters=(Cell(4, 0), Cell(3, 0))
     )
-    assert struck(BROKEN, handled) == {("a", 0), ("", 1)}
-    assert struck(BROKEN, CANONICAL) == frozenset()
+    assert bad_in_both_runs(BROKEN, handled) == {("a", 0), ("", 1)}
+    assert bad_in_both_runs(BROKEN, CANONICAL) == frozenset()
 
 
 def test_recorded_pair_is_summarized_in_one_row() -> None:
@@ -180,33 +180,33 @@ def test_diverged_texts_are_shown_with_the_typed_input() -> None:
         }
         return replace(run, opened=replace(run.opened, view=view), rows=rows, counters=())
 
-    assert differences(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == Texts(
+    assert compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts == Texts(
         {"alice": "GOOD", "bob": "night"}, torn, whole
     )
-    other = differences(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "MORE")).texts
+    other = compare_runs(ended(BROKEN, torn, "GOOD"), ended(CANONICAL, whole, "MORE")).texts
     assert other is not None
     assert other.typed == {"bob": "night"}
-    assert differences(ended(BROKEN, whole, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts is None
-    assert differences(BROKEN, CANONICAL).texts is None
+    assert compare_runs(ended(BROKEN, whole, "GOOD"), ended(CANONICAL, whole, "GOOD")).texts is None
+    assert compare_runs(BROKEN, CANONICAL).texts is None
 
 
 def test_violated_rules_have_descriptions() -> None:
     broken = replace(
         BROKEN, outcome=replace(BROKEN.outcome, violations=Violations(5, {"lost_write": 2, "paid_twice": 3}, ()))
     )
-    rules = differences(broken, CANONICAL).rules
+    rules = compare_runs(broken, CANONICAL).rules
     assert list(rules) == ["paid twice", "lost write"]
     assert rules["paid twice"] == Change(Value("3", -1), Value("0"))
     named = replace(
         broken, opened=replace(broken.opened, view=replace(VIEW, rules={"lost_write": "writes that are gone"}))
     )
-    assert differences(named, CANONICAL).rule_words == {"lost write": "writes that are gone"}
+    assert compare_runs(named, CANONICAL).rule_words == {"lost write": "writes that are gone"}
 
 
 def test_bad_counter_is_not_marked_in_a_passing_run() -> None:
     late = replace(CANONICAL, counters=(Cell(4, 0), Cell(3, 0)))
     calm = replace(BROKEN, counters=(Cell(3, 0), Cell(2, 0)))
-    assert differences(calm, late).totals["charged"] == Change(Value("2"), Value("3"))
+    assert compare_runs(calm, late).totals["charged"] == Change(Value("2"), Value("3"))
 
 
 @pytest.mark.parametrize(
@@ -221,11 +221,11 @@ def test_state_that_is_worse_in_the_fixed_run_or_missing_is_not_a_total(
         replace(run, opened=replace(run.opened, view=replace(VIEW, counter=(sent_on,))), counters=(Cell(value, 0),))
         for run, value in ((BROKEN, before), (CANONICAL, after))
     )
-    assert [title for title in differences(broken, canonical).totals if title != "violations"] == told
+    assert [title for title in compare_runs(broken, canonical).totals if title != "violations"] == told
 
 
 @pytest.mark.parametrize(
     ("value", "said"), [(0.758301, "0.758"), (45_125.7, "45126"), (0.00106266, "0.00106"), (3.0, "3"), (12.34, "12.3")]
 )
 def test_numbers_are_rounded_for_comparison(value: float, said: str) -> None:
-    assert text_of(value) == said
+    assert format_cell(value) == said

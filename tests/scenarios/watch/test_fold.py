@@ -14,8 +14,8 @@ from scenarios.card.view import Column, Window
 from scenarios.catalog import load
 from scenarios.records import Params
 from scenarios.watch.fold import fold_all
-from scenarios.watch.messages import Answered, Clock, News, RecordLines
-from scenarios.watch.opening import opened, told_of
+from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
+from scenarios.watch.opening import describe_run, load_updates
 from scenarios.watch.run_view import (
     BEAT_NS,
     BEATS_MAX,
@@ -24,22 +24,24 @@ from scenarios.watch.run_view import (
     WORDS_CHARS_MAX,
     FaultSeen,
     RunView,
-    position_to_window,
+    describe_window_position,
     windows_of,
 )
 from tests.scenarios.run_dirs import ORDERS, TOGGLES, charged, stale_lock_run
 
 CARD = load("stale-lock-holder").card
-OPENED = opened(CARD, Params(CARD.slug, "broken", TOGGLES, 1), Path("/runs/r"), [{"id": order} for order in ORDERS])
+OPENED = describe_run(
+    CARD, Params(CARD.slug, "broken", TOGGLES, 1), Path("/runs/r"), [{"id": order} for order in ORDERS]
+)
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 
-def run_of(*news: News) -> RunView:
+def run_of(*news: RunUpdate) -> RunView:
     return fold_all(RunView(), (OPENED, *news))
 
 
 def test_finished_run_is_loaded_from_its_files(tmp_path: Path) -> None:
-    run = fold_all(RunView(), told_of(CARD, stale_lock_run(tmp_path, TWICE)))
+    run = fold_all(RunView(), load_updates(CARD, stale_lock_run(tmp_path, TWICE)))
     assert {
         row: {CARD.view.column[i].title: cell.value for i, cell in cells.items()} for row, cells in run.rows.items()
     } == {order: {"lock": "w2", "token": None, "charged by": "w1", "charges": 2} for order in ORDERS}
@@ -55,7 +57,7 @@ def test_finished_run_omits_processes_disabled_by_its_settings(tmp_path: Path) -
         for name, when in (("m1", "lock=redis"), ("m2", "lock=raft"))
     ]
     card = msgspec.structs.replace(CARD, proc=(*CARD.proc, *more))
-    run = fold_all(RunView(), told_of(card, stale_lock_run(tmp_path, TWICE)))
+    run = fold_all(RunView(), load_updates(card, stale_lock_run(tmp_path, TWICE)))
     assert {"m1", "m2"} & {*run.processes} == {"m1"}
 
 
@@ -112,14 +114,14 @@ def test_fault_position_relative_to_the_window(landed_ns: int, said: str) -> Non
     run = run_of(*(RecordLines(file, 1, (line,)) for file, line in LINES))
     assert windows_of(run) == [(30, 210)]
     fault = FaultSeen(-1, "pause", "w1", "hand", None, landed_ns)
-    assert position_to_window(run, fault) == said
-    assert position_to_window(run, msgspec.structs.replace(fault, target="w2")) == ""
-    assert position_to_window(run_of(), fault) == "before the window"
+    assert describe_window_position(run, fault) == said
+    assert describe_window_position(run, msgspec.structs.replace(fault, target="w2")) == ""
+    assert describe_window_position(run_of(), fault) == "before the window"
 
 
 def test_manual_setting_change_updates_the_current_settings() -> None:
     line = {"mono_ns": 9, "phase": "landed", "step": -1, "do": "set", "target": "fencing=on", "on": "hand", "ms": None}
-    run = run_of(RecordLines("faults.jsonl", 1, (line,)), Answered(3, False, "no"), Clock(50, 4))
+    run = run_of(RecordLines("faults.jsonl", 1, (line,)), CommandResponse(3, False, "no"), Clock(50, 4))
     assert run.toggles["fencing"] == "on"
     assert run.opened is not None
     assert run.opened.toggles["fencing"] == "off"
@@ -198,8 +200,8 @@ def test_window_can_open_repeatedly(openings_first: bool) -> None:
     run = run_of(*(news if openings_first else [*news[1:], news[0]]))
     assert windows_of(run) == [(30 + 100 * i, 60 + 100 * i) for i in range(MARKS_MAX)]
     third = FaultSeen(-1, "pause", "w1", "hand", None, 240)
-    assert position_to_window(run, third) == "inside the window"
-    assert position_to_window(run, msgspec.structs.replace(third, landed_ns=270)) == "0 ms after the window"
+    assert describe_window_position(run, third) == "inside the window"
+    assert describe_window_position(run, msgspec.structs.replace(third, landed_ns=270)) == "0 ms after the window"
 
 
 def test_another_process_can_open_and_close_a_window() -> None:
@@ -225,7 +227,9 @@ def test_incomplete_records_are_skipped() -> None:
 def test_cell_is_cleared_only_by_its_matching_record() -> None:
     """A transfer holds an account until it commits or aborts. The end of another transfer does not clear the cell."""
     card = load("2pc-in-doubt").card
-    first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
+    first = describe_run(
+        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+    )
     place = [column.title for column in card.view.column].index("locked by")
     lines = [
         {"kind": "prepared", "account": "A1", "txn": "t1"},
@@ -258,7 +262,9 @@ def test_cell_is_cleared_only_by_its_matching_record() -> None:
 def test_newest_stage_wins_regardless_of_file_order() -> None:
     """Each stage is in its own file, so the arrival order is undefined."""
     card = load("seed-bootstrap").card
-    first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
+    first = describe_run(
+        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+    )
     asks = {"mono_ns": 1, "event": "store.shadow", "process": "db2", "asks": ["db1", "db4"]}
     told = [
         RecordLines("trace/db2.jsonl", 1, (asks,)),
@@ -285,7 +291,7 @@ def test_malformed_record_does_not_prevent_loading(tmp_path: Path, file: str, li
     path.parent.mkdir(exist_ok=True)
     with path.open("a") as records:
         records.write(line + "\n")
-    assert [cell.value for cell in fold_all(RunView(), told_of(CARD, run)).counters] == [4, 0]
+    assert [cell.value for cell in fold_all(RunView(), load_updates(CARD, run)).counters] == [4, 0]
 
 
 def test_words_column_appends_and_keeps_the_first_words() -> None:

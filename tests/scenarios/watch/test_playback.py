@@ -7,18 +7,18 @@ from msgspec.structs import replace
 from scenarios.watch.fold import fold_all
 from scenarios.watch.playback import Playback
 from scenarios.watch.run_view import RunView
-from tests.tui.golden.kept_runs import kept
+from tests.tui.golden.kept_runs import load_recorded_runs
 
 STEP_NS = 100_000_000
 
 
 def test_playback_ends_with_the_same_view_as_the_live_run() -> None:
-    for news in kept().news.values():
+    for news in load_recorded_runs().news.values():
         playback, run, steps = Playback(news), RunView(), 0
         at_ns = playback.went_ns - 1
         while not playback.over:
             before = run.now_ns
-            run = fold_all(run, playback.until(at_ns))
+            run = fold_all(run, playback.advance_to(at_ns))
             assert run.now_ns >= before
             assert run.outcome is None or playback.over
             at_ns, steps = at_ns + STEP_NS, steps + 1
@@ -28,7 +28,7 @@ def test_playback_ends_with_the_same_view_as_the_live_run() -> None:
 
 
 def test_records_are_not_delivered_twice() -> None:
-    playback = Playback(kept().news["broken"])
-    first, second = playback.until(playback.went_ns), playback.until(playback.went_ns)
+    playback = Playback(load_recorded_runs().news["broken"])
+    first, second = playback.advance_to(playback.went_ns), playback.advance_to(playback.went_ns)
     assert len(first) > 2
     assert len(second) == 1

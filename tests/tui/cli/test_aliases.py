@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tui.cli import SECTIONS, run
-from tui.cli.sim import faults_named
+from tui.cli.sim import parse_fault_kinds
 
 
 def parse(command: str, *arguments: str) -> dict[str, Any]:
@@ -44,8 +44,12 @@ def test_option_alias_matches_released_option(command: str, alias: str, released
 
 
 def test_fault_aliases_map_to_stored_names() -> None:
-    assert faults_named("partition,latency,membership") == faults_named("cut,slow,group") == ("cut", "slow", "group")
-    assert faults_named("partition,cut") == ("cut",)
+    assert (
+        parse_fault_kinds("partition,latency,membership")
+        == parse_fault_kinds("cut,slow,group")
+        == ("cut", "slow", "group")
+    )
+    assert parse_fault_kinds("partition,cut") == ("cut",)
 
 
 def test_fault_alias_produces_the_same_trace(capsys: pytest.CaptureFixture[str]) -> None:

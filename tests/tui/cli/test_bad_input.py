@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from cluster.session.recorded import MAGIC
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load
-from scenarios.drill.debrief import postmortem
+from scenarios.drill.debrief import render_postmortem
 from scenarios.drill.scoring import Remark
 from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.test_history import drill
@@ -188,9 +188,9 @@ def markdown_structure(document):
 @settings(max_examples=30)
 @given(HOSTILE_TEXT.filter(str.strip))
 def test_text_cannot_change_the_structure_of_a_postmortem(text):
-    document = postmortem(drill_with_text(text), spec_with_text(text))
+    document = render_postmortem(drill_with_text(text), spec_with_text(text))
     assert markdown_structure(document) == markdown_structure(
-        postmortem(drill_with_text("word"), spec_with_text("word"))
+        render_postmortem(drill_with_text("word"), spec_with_text("word"))
     )
     assert controls_in(document) == {"\n"}
 

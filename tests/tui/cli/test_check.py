@@ -278,8 +278,10 @@ def test_the_verdict_comes_before_the_explanation(
 ) -> None:
     """Building the witness can be slow."""
     said: list[str] = []
-    found = check_command.witness
-    monkeypatch.setattr(check_command, "witness", lambda *given: said.append(capsys.readouterr().out) or found(*given))
+    found = check_command.build_witness
+    monkeypatch.setattr(
+        check_command, "build_witness", lambda *given: said.append(capsys.readouterr().out) or found(*given)
+    )
     assert check(tmp_path, BAD) == 1
     assert said[0].splitlines()[1:] == []
     assert "NOT LINEARIZABLE" in said[0]

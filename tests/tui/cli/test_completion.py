@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from click.shell_completion import ShellComplete
 
-from tui.cli import Commands, faultline, run
+from tui.cli import LazyCommandGroup, faultline, run
 
 
 def _offers(*words: str, begun: str = "") -> list[str]:
@@ -33,8 +33,8 @@ def test_completion_candidates(words: tuple[str, ...], begun: str, offered: list
 
 
 def test_every_command_is_offered_and_can_be_loaded() -> None:
-    assert _offers() == list(Commands.HELP)
-    for name in Commands.HELP:
+    assert _offers() == list(LazyCommandGroup.HELP)
+    for name in LazyCommandGroup.HELP:
         command = faultline.get_command(None, name)  # type: ignore[arg-type]
         assert command is not None
         assert command.name == name

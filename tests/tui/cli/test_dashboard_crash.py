@@ -21,7 +21,7 @@ def test_exception_in_a_handler_is_reported_without_a_traceback(monkeypatch, cap
     monkeypatch.delenv("FAULTLINE_TRACEBACK", raising=False)
     monkeypatch.setattr("gc.disable", lambda: None)
     monkeypatch.setattr("sys.setswitchinterval", lambda _: None)
-    monkeypatch.setattr("tui.cli.dashboard.collect_while_quiet", lambda *_: None)
+    monkeypatch.setattr("tui.cli.dashboard.collect_when_idle", lambda *_: None)
     monkeypatch.setattr(
         FaultlineApp, "run_async", partialmethod(FaultlineApp.run_async, headless=True, auto_pilot=crash)
     )

@@ -15,18 +15,18 @@ from xml.etree import ElementTree as ET
 import msgspec
 import pytest
 
-from cluster.causes.diagram import diagram
+from cluster.causes.diagram import build_rows
 from cluster.net.wire import CONTROL
 from cluster.session.journal import Journal
-from cluster.sim.repro import repro_of, written
+from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run as play
 from cluster.sim.setup import Setup
-from cluster.telemetry.control import Turns
-from tests.cluster.causes.reported import BEGAN, events, reports
-from tests.cluster.causes.runs import CUT, leaders, played
+from cluster.telemetry.control import TraceBatch
+from tests.cluster.causes.reported import START_US, events, reports
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 from tests.cluster.telemetry.happened import opened
 from tui.cli import run
-from tui.modes.debugger.panes.diagram import NAMED_EVERY
+from tui.modes.debugger.panes.diagram import HEADING_INTERVAL
 
 CALM = ["debug", "4", "--calm", "--steps", "1500"]
 FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
@@ -35,7 +35,7 @@ FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
 @pytest.fixture
 def repro(tmp_path: Path) -> Path:
     file = tmp_path / "repro.json"
-    file.write_bytes(written(repro_of(play(FAILING))))
+    file.write_bytes(encode_repro(build_repro(play(FAILING))))
     return file
 
 
@@ -158,8 +158,8 @@ def test_a_repro_opens_at_its_violation_and_gives_its_code(repro: Path, capsys: 
 
 
 def test_diverged_repro_opens_with_a_warning(repro: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    other = msgspec.structs.replace(repro_of(play(FAILING)), trace_hash="0" * 32)
-    repro.write_bytes(written(other))
+    other = msgspec.structs.replace(build_repro(play(FAILING)), trace_hash="0" * 32)
+    repro.write_bytes(encode_repro(other))
     assert run(["debug", str(repro), "--do", "why"]) == 3
     out, err = capsys.readouterr()
     assert out
@@ -210,19 +210,19 @@ def test_a_repro_takes_no_options_and_a_recording_is_no_repro(repro: Path, capsy
 def recording(tmp_path: Path) -> str:
     """Write the run of CUT as a lab recording."""
     file = str(tmp_path / "drill.flt")
-    story = played(CUT)[0]
+    story = traced_run(PARTITIONED)[0]
     journal = Journal(file, lambda why: None)
-    journal.write(opened(BEGAN, nodes=CUT.members))
+    journal.write(opened(START_US, nodes=PARTITIONED.members))
     for event in events(story):
         journal.write(event)
-    for node, body in reports(story, CUT.members):
-        journal.turns(CONTROL.encode(Turns(node, body)))
+    for node, body in reports(story, PARTITIONED.members):
+        journal.turns(CONTROL.encode(TraceBatch(node, body)))
     journal.close()
     return file
 
 
 def test_recording_with_messages_supports_the_same_queries(recording: str, capsys: pytest.CaptureFixture[str]) -> None:
-    won = leaders(played(CUT)[0])[1]
+    won = election_wins(traced_run(PARTITIONED)[0])[1]
     assert run(["debug", recording, "--do", "to 1.1s", "--do", "to role leader", "--do", "why"]) == 0
     out = capsys.readouterr().out
     assert f"{won.node} receives VoteResponse" in out
@@ -254,9 +254,9 @@ def test_svg_export_has_one_group_per_row(tmp_path: Path) -> None:
         "a browser shrinks what has no size of its own"
     )
     lines = root.findall("{http://www.w3.org/2000/svg}g")
-    story = played(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
-    rows = diagram(story)
-    assert len(lines) == len(rows) + -(-len(rows) // NAMED_EVERY), (
+    story = traced_run(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
+    rows = build_rows(story)
+    assert len(lines) == len(rows) + -(-len(rows) // HEADING_INTERVAL), (
         "the names of the nodes stand above, and again now and then"
     )
     texts = ["".join(text.text or "" for text in line) for line in lines]

@@ -12,13 +12,13 @@ import pytest
 from scenarios.catalog import load
 from scenarios.records import Params
 from scenarios.records.outcome import Outcome, Violations
-from scenarios.watch.messages import GO, Judged, News, RecordLines
-from scenarios.watch.opening import opened
+from scenarios.watch.messages import GO, RecordLines, RunFinished, RunUpdate
+from scenarios.watch.opening import describe_run
 from scenarios.watch.request import RunRequest
 from tui.cli import run
-from tui.cli.demo import PLAYLIST, playlist
+from tui.cli.demo import PLAYLIST, build_playlist
 from tui.cli.exits import ENVIRONMENT, GOOD, USAGE, VIOLATION
-from tui.cli.rehearsal import RehearsalResult, line_of
+from tui.cli.rehearsal import RehearsalResult, format_rehearsal
 
 
 def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -34,7 +34,7 @@ def test_playlist_shows_start_times(tmp_path: Path, capsys: pytest.CaptureFixtur
 
 @pytest.mark.parametrize("minutes", [1, 4, 20, 23, 24, 39, 40, 500])
 def test_playlist_fits_the_time_limit(minutes: int) -> None:
-    stops, each_s = playlist((), minutes)
+    stops, each_s = build_playlist((), minutes)
     assert len(stops) == min(max(1, minutes // 4), len(PLAYLIST))
     assert len(stops) * each_s <= minutes * 60
     assert [slug for slug in PLAYLIST if slug in stops] == [*stops]
@@ -75,16 +75,21 @@ class Acted:
         self._told_to_go.set()
         return 1
 
-    async def news(self) -> AsyncIterator[tuple[News, ...]]:
+    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         slug, variant = self._request.slug, self._request.options.variant
         card = load(slug).card
-        yield opened(card, Params(slug, variant, card.toggles(variant), 1, 1.0), Path("now"), []), _phase("waiting")
+        yield (
+            describe_run(card, Params(slug, variant, card.variant_settings(variant), 1, 1.0), Path("now"), []),
+            _phase("waiting"),
+        )
         await self._told_to_go.wait()
         verdict = self.ends.get(slug, "PASS" if variant == "canonical" else "FAIL")
         violations = Violations(card.verdict.at_least if verdict == "FAIL" else 0, {}, ())
         yield (
             _phase("running"),
-            Judged(Outcome(slug, variant, card.toggles(variant), 1, 1.0, verdict, violations, {}, {}, 1.0, "")),
+            RunFinished(
+                Outcome(slug, variant, card.variant_settings(variant), 1, 1.0, verdict, violations, {}, {}, 1.0, "")
+            ),
         )
 
     async def close(self) -> None:
@@ -121,8 +126,10 @@ def test_rehearsal_reports_readiness_and_fallbacks(
 
 def test_slow_startup_suggests_how_to_fill_the_wait() -> None:
     verdicts = {"broken": "FAIL 10", "canonical": "PASS"}
-    assert "\n" not in line_of(RehearsalResult("x", good=True, verdicts=verdicts, up_s=7.0, between_s=9.0), Path())
-    said = line_of(RehearsalResult("x", good=True, verdicts=verdicts, up_s=12.0, between_s=15.0), Path())
+    assert "\n" not in format_rehearsal(
+        RehearsalResult("x", good=True, verdicts=verdicts, up_s=7.0, between_s=9.0), Path()
+    )
+    said = format_rehearsal(RehearsalResult("x", good=True, verdicts=verdicts, up_s=12.0, between_s=15.0), Path())
     assert "startup takes 12 s" in said
     assert "15 s after the broken run" in said
 

@@ -31,7 +31,7 @@ def test_a_missing_package_comes_with_its_command(
     found = doctor._packages("mqtt", ("nosuch",), "a role")
     assert found.state == "note"
     assert found.detail == "nosuch not installed" + " (no locked wheel for this platform)" * was_left_out
-    assert found.remedy == f"a role: {extras.remedy('incidents', 'nosuch')}"
+    assert found.remedy == f"a role: {extras.install_command('incidents', 'nosuch')}"
 
 
 def test_missing_redis_suggests_both_installation_methods(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -46,9 +46,9 @@ def test_missing_redis_suggests_both_installation_methods(monkeypatch: pytest.Mo
 
 
 def test_an_installed_compiler_names_its_extra(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(extras, "way", lambda: extras.PIPX)
-    monkeypatch.setattr(extras, "missing", lambda extra: ["mypy", "setuptools"])
-    monkeypatch.setattr(extras, "remedy", lambda extra: f"pipx inject {extra}")
+    monkeypatch.setattr(extras, "install_method", lambda: extras.PIPX)
+    monkeypatch.setattr(extras, "missing_packages", lambda extra: ["mypy", "setuptools"])
+    monkeypatch.setattr(extras, "install_command", lambda extra: f"pipx inject {extra}")
     monkeypatch.setattr("pathlib.Path.is_file", lambda path: True)
     monkeypatch.setattr("shutil.which", lambda name: name)
     with pytest.raises(EnvironmentFailed, match="mypy and setuptools from the 'native' extra: pipx inject native"):

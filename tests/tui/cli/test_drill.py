@@ -21,11 +21,11 @@ def test_scaled_drill_is_scored_unless_the_machine_is_still_overloaded(
     late_ms: float, code: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr(time_scale, "late_ms", lambda: late_ms)
+    monkeypatch.setattr(time_scale, "measure_wakeup_latency_ms", lambda: late_ms)
     monkeypatch.setattr(time_scale, "core_share", lambda: 1.0)
-    monkeypatch.setattr(shift, "PACE_EVERY_S", 0.0)
+    monkeypatch.setattr(shift, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     monkeypatch.setattr(
-        "scenarios.drill.kinds.new_shift",
+        "scenarios.drill.kinds.create_session",
         lambda card, plan, script, _runs, scale, _urls, tell: LoadSampledSession(card, plan, script, scale, tell),
     )
     script = tmp_path / "nothing.txt"

@@ -11,11 +11,11 @@ from typing import Any, cast
 
 import pytest
 
-from scenarios.catalog import cards
-from scenarios.drill.choosing import drawn_incident
-from scenarios.drill.invitation import Invitation, invitations, invited
-from scenarios.drill.kinds import new_shift, planned
-from scenarios.drill.seats import OpenDrill, seats_at
+from scenarios.catalog import load_specs
+from scenarios.drill.choosing import pick_incident
+from scenarios.drill.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.kinds import create_session, plan_drill
+from scenarios.drill.seats import RunningDrill, serve_drill
 from tests.scenarios.faultline_runs import ROOT
 from tui.cli import drill_seat, run
 from tui.cli.exits import GOOD, USAGE
@@ -24,18 +24,18 @@ CHOSEN = Invitation(seed=4_000_000_007, level=3, batches=5)
 
 
 @pytest.fixture
-def going_on(monkeypatch: pytest.MonkeyPatch) -> list[OpenDrill]:
+def going_on(monkeypatch: pytest.MonkeyPatch) -> list[RunningDrill]:
     """Isolate the test from other drills on this machine."""
-    found: list[OpenDrill] = []
-    monkeypatch.setattr(drill_seat, "open_drills", lambda: found)
-    monkeypatch.setattr(drill_seat, "invitations", list[Invitation])
+    found: list[RunningDrill] = []
+    monkeypatch.setattr(drill_seat, "list_running_drills", lambda: found)
+    monkeypatch.setattr(drill_seat, "list_invitations", list[Invitation])
     return found
 
 
 def test_invitation_is_listed_only_while_the_instructor_waits() -> None:
-    with invited(CHOSEN):
-        assert CHOSEN in invitations()
-    assert CHOSEN not in invitations()
+    with publish_invitation(CHOSEN):
+        assert CHOSEN in list_invitations()
+    assert CHOSEN not in list_invitations()
 
 
 async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) -> None:
@@ -60,11 +60,13 @@ async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) 
         told = [(await instructor.stdout.readline()).decode().strip() for _ in range(5)]
         assert told[2] == "faultline drill --join"
         seed = int(told[4].removeprefix("faultline drill --seed "))
-        card = drawn_incident(cards(), seed)
+        card = pick_incident(load_specs(), seed)
         assert card.slug == "2pc-in-doubt"
         for drawn in (seed + 1, seed):  # an unrelated drill that starts meanwhile is ignored
-            plan = planned(card, drawn, 2)
-            async with seats_at(new_shift(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan) as seats:
+            plan = plan_drill(card, drawn, 2)
+            async with serve_drill(
+                create_session(card, plan, (), tmp_path, 1.0, {}, lambda text: None), card, plan
+            ) as seats:
                 if drawn == seed:
                     assert b"2pc-in-doubt" in await instructor.stdout.readline()
                     seats.end("it is over")
@@ -73,16 +75,16 @@ async def test_instructor_joins_the_drill_with_the_invited_seed(tmp_path: Path) 
 
 
 def test_of_several_drills_one_is_chosen_by_its_seed(
-    going_on: list[OpenDrill], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    going_on: list[RunningDrill], monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     sat: list[tuple[int, str]] = []
 
-    async def follow(drill: OpenDrill, role: str) -> int:
+    async def follow(drill: RunningDrill, role: str) -> int:
         sat.append((drill.seed, role))
         return GOOD
 
     monkeypatch.setattr(drill_seat, "_follow_drill", follow)
-    going_on += [OpenDrill(1, 7), OpenDrill(2, 8), OpenDrill(3, 9)]
+    going_on += [RunningDrill(1, 7), RunningDrill(2, 8), RunningDrill(3, 9)]
     assert run(["drill", "--join", "observer", "--seed", "8"]) == GOOD
     assert capsys.readouterr().err == ""
     assert run(["drill", "--seat", "instructor"]) == GOOD
@@ -106,7 +108,7 @@ def test_of_several_drills_one_is_chosen_by_its_seed(
     ],
 )
 def test_invalid_join_is_a_one_line_error(
-    arguments: list[str], why: str, going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]
+    arguments: list[str], why: str, going_on: list[RunningDrill], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert run(["drill", *arguments]) == USAGE
     said = capsys.readouterr().err
@@ -114,8 +116,8 @@ def test_invalid_join_is_a_one_line_error(
     assert said.count("\n") == 1
 
 
-def test_second_trainee_is_rejected(going_on: list[OpenDrill], capsys: pytest.CaptureFixture[str]) -> None:
-    going_on.append(OpenDrill(1, 7))
+def test_second_trainee_is_rejected(going_on: list[RunningDrill], capsys: pytest.CaptureFixture[str]) -> None:
+    going_on.append(RunningDrill(1, 7))
     assert run(["drill", "--join"]) == USAGE
     assert "already on call (seed 7); use --join observer" in capsys.readouterr().err
 

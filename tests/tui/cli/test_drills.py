@@ -13,12 +13,12 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load
-from scenarios.drill.history import DAY_S, FORMAT, OPEN_NAME, Rest, Saved, Unfinished, save, write
-from scenarios.drill.scoring import Remark, scored
+from scenarios.drill.history import DAY_S, FORMAT, OPEN_NAME, Checkpoint, ResumeState, SavedDrill, save, write
+from scenarios.drill.scoring import Remark, score_drill
 from tests.scenarios.drill.test_history import drill
 from tests.scenarios.drill.test_scoring import log
 from tui.cli import run
-from tui.cli.drill_report import document_of_drill, told
+from tui.cli.drill_report import build_drill_json, format_drill_report
 from tui.cli.exits import GOOD, USAGE
 from tui.cli.places import drills_home
 
@@ -31,7 +31,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return home
 
 
-def ago(days: float, slug: str = "stale-lock-holder", *, well: bool = True) -> Saved:
+def ago(days: float, slug: str = "stale-lock-holder", *, well: bool = True) -> SavedDrill:
     return drill(time.time() / DAY_S - days, slug, well=well)
 
 
@@ -123,7 +123,7 @@ def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys
 def test_resumable_drill_is_listed_without_its_incident(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     had = ago(0, well=False)
-    lost = Unfinished(FORMAT, had.at_s, True, had.log, had.score, ended=False, rest=Rest(1.0, {}))
+    lost = Checkpoint(FORMAT, had.at_s, True, had.log, had.score, ended=False, rest=ResumeState(1.0, {}))
     write(home / OPEN_NAME.format(stamp="20261223-120000", pid=gone), lost)
     run(["drills"])
     told = capsys.readouterr().out
@@ -161,10 +161,10 @@ def test_report_shows_each_change_with_its_isolated_effect() -> None:
     """One effect comes from the surrounding batches, the other from `matrix --save`."""
     card = load("stale-lock-holder").card
     played = log("..✖✖✖✖", (24, "set", "ttl_ms=2000"))
-    one = Saved(FORMAT, 0.0, True, played, scored(played, card.drill))
-    assert "  changed    ttl_ms=2000: 10 → 10 violations (no effect)\n" in told(card, one)
-    assert "  fix        fencing=on (minimal fix)\n" in told(card, one)
-    document = document_of_drill(one)
+    one = SavedDrill(FORMAT, 0.0, True, played, score_drill(played, card.drill))
+    assert "  changed    ttl_ms=2000: 10 → 10 violations (no effect)\n" in format_drill_report(card, one)
+    assert "  fix        fencing=on (minimal fix)\n" in format_drill_report(card, one)
+    document = build_drill_json(one)
     assert document["changed"] == [
         {
             "settings": ("ttl_ms=2000",),
@@ -177,4 +177,4 @@ def test_report_shows_each_change_with_its_isolated_effect() -> None:
         }
     ]
     assert document["cure"] == ("fencing=on",)
-    assert msgspec.json.decode(msgspec.json.encode(document), type=Saved) == one
+    assert msgspec.json.decode(msgspec.json.encode(document), type=SavedDrill) == one

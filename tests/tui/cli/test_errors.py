@@ -14,8 +14,8 @@ import click
 import pytest
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from tui.cli import Commands, run
-from tui.cli.exits import ENVIRONMENT, INTERRUPTED, TRACEBACK_VARIABLE, USAGE, complain
+from tui.cli import LazyCommandGroup, run
+from tui.cli.exits import ENVIRONMENT, INTERRUPTED, TRACEBACK_VARIABLE, USAGE, print_error
 
 
 def raises(monkeypatch: pytest.MonkeyPatch, failure: Callable[[], BaseException]) -> None:
@@ -74,7 +74,7 @@ def test_defect_among_expected_errors_is_reported(monkeypatch, capsys):
     assert "ZeroDivisionError: not expected" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("name", Commands.HELP)
+@pytest.mark.parametrize("name", LazyCommandGroup.HELP)
 @pytest.mark.parametrize("kind", [KeyError, RuntimeError, AssertionError, RecursionError, asyncio.CancelledError])
 def test_unexpected_exception_exits_4_with_one_line(monkeypatch, capsys, name, kind):
     @click.command(name)
@@ -122,7 +122,7 @@ def test_errors_wrap_at_spaces_on_a_terminal(
 ) -> None:
     monkeypatch.setattr(os, "get_terminal_size", lambda _: os.terminal_size((columns, 24)))
     text = "several labs are running; choose one by its name or its number, as in `faultline attach 1`:\n  1   5 nodes"
-    complain(text, USAGE)
+    print_error(text, USAGE)
     first, *more = capfd.readouterr().err.splitlines()
     assert [first, *more][-1] == "faultline:   1   5 nodes"
     assert " ".join(line.strip() for line in [first, *more[:-1]]) == f"faultline: {text.splitlines()[0]}"

@@ -11,7 +11,7 @@ import pytest
 
 from cluster.telemetry.events import ProcessChanged
 from tests.tui.sample_raft_gossip import healthy
-from tui.cli.first_rows import GIVE_BACK, TAKE, FirstRows
+from tui.cli.first_rows import ENTER_ALT_SCREEN, LEAVE_ALT_SCREEN, Splash
 from tui.modes.lab.panes import pulse, title
 from tui.state import UiState
 from tui.tools.bench.screen import Screen
@@ -41,42 +41,42 @@ def drawn(ui: UiState) -> list[str]:
 
 @pytest.mark.parametrize("ui", [UiState(), UiState(ascii=True)])
 def test_rows_match_the_top_of_the_dashboard(terminal, ui: UiState) -> None:
-    with FirstRows(healthy(), ui):
+    with Splash(healthy(), ui):
         written = terminal()
-    assert written.startswith(TAKE)
+    assert written.startswith(ENTER_ALT_SCREEN)
     assert shown(written) == drawn(ui)
 
 
 def test_rows_are_redrawn_only_when_events_change_them(terminal) -> None:
-    with FirstRows(healthy(), UiState()) as rows:
+    with Splash(healthy(), UiState()) as rows:
         terminal()
-        rows.hear((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
+        rows.feed((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
         assert "✖" in shown(terminal())[1]
-        rows.hear((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
+        rows.feed((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "crash"),))
         assert terminal() == ""
 
 
 def test_terminal_is_restored_without_a_handover(terminal) -> None:
-    with pytest.raises(KeyboardInterrupt), FirstRows(healthy(), UiState()) as rows:
+    with pytest.raises(KeyboardInterrupt), Splash(healthy(), UiState()) as rows:
         raise KeyboardInterrupt
-    assert terminal().endswith(GIVE_BACK)
-    rows.hear((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "the lab ends"),))
+    assert terminal().endswith(LEAVE_ALT_SCREEN)
+    rows.feed((ProcessChanged(healthy().now_us, "n5", "down", 0, 1, "the lab ends"),))
     assert terminal() == ""
 
 
 def test_handover_resends_the_rows_and_does_not_restore_the_terminal(terminal) -> None:
     """Many terminals are cleared when they are taken."""
-    with FirstRows(healthy(), UiState()) as rows:
+    with Splash(healthy(), UiState()) as rows:
         terminal()
         sent: list[str] = []
-        rows.hand_on(sent.append)
-        rows.hand_on(sent.append)  # as after Ctrl-Z, when the dashboard has already been drawn
+        rows.hand_over(sent.append)
+        rows.hand_over(sent.append)  # as after Ctrl-Z, when the dashboard has already been drawn
         assert [shown(text) for text in sent] == [drawn(UiState())]
     assert terminal() == ""
 
 
 def test_no_color_uses_only_text_attributes(terminal, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NO_COLOR", "1")
-    with FirstRows(healthy(), UiState()):
+    with Splash(healthy(), UiState()):
         codes = {code for found in re.findall(r"\x1b\[([0-9;]*)m", terminal()) for code in found.split(";")}
     assert codes == {"", "1", "2", "7"}

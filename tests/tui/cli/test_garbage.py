@@ -16,7 +16,7 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     """Record each full collection, and restore the collector's settings afterwards."""
     made: list[str] = []
     limits = gc.get_threshold()
-    monkeypatch.setattr(garbage.gc, "collect", lambda: made.append("look"))
+    monkeypatch.setattr(garbage.gc, "purge_tombstones", lambda: made.append("look"))
     monkeypatch.setattr(garbage.gc, "get_count", lambda: (0, 0, garbage.DUE_AFTER))
     yield made
     gc.set_threshold(*limits)
@@ -25,24 +25,24 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
 
 def test_collection_waits_for_one_idle_second(looks: list[str]) -> None:
     time, shown = VirtualTime(), ["a picture"]
-    garbage.collect_while_quiet(time, lambda: shown[0])
+    garbage.collect_when_idle(time, lambda: shown[0])
     for number in range(20):
         shown[0] = f"picture {number}"
         time.run_s(0.5)
     assert looks == []
-    time.run_s(2 * garbage.QUIET_S)
+    time.run_s(2 * garbage.IDLE_S)
     assert looks
 
 
 def test_collection_is_skipped_after_few_allocations(looks: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(garbage.gc, "get_count", lambda: (0, 0, garbage.DUE_AFTER - 1))
     time = VirtualTime()
-    garbage.collect_while_quiet(time, lambda: "a picture")
+    garbage.collect_when_idle(time, lambda: "a picture")
     time.run_s(60)
     assert looks == []
 
 
 def test_collection_is_forced_when_input_is_never_idle(looks: list[str]) -> None:
-    garbage.collect_while_quiet(VirtualTime(), lambda: "a picture")
+    garbage.collect_when_idle(VirtualTime(), lambda: "a picture")
     assert gc.isenabled()
     assert gc.get_threshold()[2] == garbage.OVERDUE_AFTER

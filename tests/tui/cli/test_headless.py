@@ -24,13 +24,13 @@ class Forgetful(FakeSession):
     async def submit(self, text: str) -> int:
         request = await super().submit(text)
         if not text.startswith("add"):
-            self.tell(CommandDone(1, self.name, request, text, True, "done"))
+            self.emit(CommandDone(1, self.name, request, text, True, "done"))
         if text == "heal":
-            self.tell(AckedCounted(1, 10, 0, ()))
+            self.emit(AckedCounted(1, 10, 0, ()))
         return request
 
     async def close(self) -> None:
-        self.tell(LabClosed(1, True, "over"))
+        self.emit(LabClosed(1, True, "over"))
         self.end()
 
 

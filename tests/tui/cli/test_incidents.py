@@ -10,7 +10,7 @@ import pytest
 
 from scenarios.catalog import load
 from scenarios.seed_rows import rows
-from scenarios.verdict.judging import judge, seal
+from scenarios.verdict.judging import judge, write_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION
@@ -21,7 +21,7 @@ TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 
 def sealed(root: Path, *, late: bool = True) -> Path:
     run_dir = stale_lock_run(root, TWICE, late=late)
-    seal(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
+    write_verdict(run_dir, judge(load("stale-lock-holder"), run_dir, 1.0))
     return run_dir
 
 
@@ -40,7 +40,7 @@ def test_the_list_has_the_last_verdicts(tmp_path: Path, capsys: pytest.CaptureFi
 def test_failed_run_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     sealed(tmp_path / "20250101-000000.000-stale-lock-holder-broken")
     spoilt = stale_lock_run(tmp_path / "20260101-000000.000-stale-lock-holder-broken", TWICE)
-    seal(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
+    write_verdict(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
     only = tmp_path / "20260101-000000.001-stale-lock-holder-canonical"
     only.mkdir()
     (only / "verdict.json").write_text("{")  # not even a verdict
@@ -57,7 +57,7 @@ def test_failed_run_does_not_hide_the_last_verdict(tmp_path: Path, capsys: pytes
 
 def test_newer_verdict_clears_the_error_note(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     spoilt = stale_lock_run(tmp_path / "20250101-000000.000-stale-lock-holder-broken", TWICE)
-    seal(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
+    write_verdict(spoilt, judge(load("stale-lock-holder"), spoilt, 1.0, "kv1 is not ready after 30 s"))
     sealed(tmp_path / "20260101-000000.000-stale-lock-holder-broken", late=False)
     assert run(["incidents", "--json", "--runs", str(tmp_path)]) == GOOD
     (found,) = [entry for entry in json.loads(capsys.readouterr().out) if entry["slug"] == "stale-lock-holder"]

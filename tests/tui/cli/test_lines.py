@@ -9,26 +9,28 @@ import pytest
 
 from cluster.session.live import LiveSession
 from cluster.telemetry.events import CommandDone, LabClosed
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
 from tests.tui.fake_session import FakeSession
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE, VIOLATION
-from tui.cli.lines import Seat
-from tui.modes.lab.controller import weighed
+from tui.cli.lines import LineClient
+from tui.modes.lab.controller import check_command
 from tui.shell.store import Store
 from tui.state import UiState
 
 
-def seated(view: ClusterView | None = None, *, observer: bool = False, asks: bool = True) -> tuple[Seat, FakeSession]:
+def seated(
+    view: ClusterView | None = None, *, observer: bool = False, asks: bool = True
+) -> tuple[LineClient, FakeSession]:
     session = FakeSession(observer=observer)
     store = Store(view or views.healthy(), UiState(observer=observer), seat=session.name)
-    return Seat(cast("LiveSession", session), store, asks=asks), session
+    return LineClient(cast("LiveSession", session), store, asks=asks), session
 
 
-async def given(seat: Seat, *lines: str) -> None:
+async def given(seat: LineClient, *lines: str) -> None:
     for line in lines:
-        seat.given(line)
+        seat.handle_line(line)
     submitting = asyncio.create_task(seat.submit())
     await asyncio.sleep(0)  # the fake session takes them all in one turn
     submitting.cancel()
@@ -37,7 +39,7 @@ async def given(seat: Seat, *lines: str) -> None:
 async def test_command_is_submitted_as_typed() -> None:
     seat, session = seated()
     await given(seat, "pause n1 2s", "put colour blue")
-    assert session.asked == ["pause n1 2s", "put colour blue"]
+    assert session.submitted == ["pause n1 2s", "put colour blue"]
 
 
 async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
@@ -45,27 +47,27 @@ async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
 ) -> None:
     seat, session = seated()
     await given(seat, "disk all hang", "nodes", "yes")
-    assert session.asked == []
+    assert session.submitted == []
     assert (
-        f"{weighed('disk all hang', roster_of(seat.store.view)).sentence.rpartition('. ')[2]}\nType yes to confirm"
+        f"{check_command('disk all hang', build_roster(seat.store.view)).sentence.rpartition('. ')[2]}\nType yes to confirm"
         in capsys.readouterr().out
     )
     await given(seat, "disk all hang", "yes")
-    assert session.asked == ["disk n1,n2,n3,n4,n5 hang"]
+    assert session.submitted == ["disk n1,n2,n3,n4,n5 hang"]
 
 
 async def test_data_loss_needs_the_name_typed_out() -> None:
     seat, session = seated()
     await given(seat, "wipe n1", "yes")
-    assert session.asked == []
+    assert session.submitted == []
     await given(seat, "wipe n1", "n1")
-    assert session.asked == ["wipe n1"]
+    assert session.submitted == ["wipe n1"]
 
 
 async def test_piped_commands_run_without_confirmation() -> None:
     seat, session = seated(asks=False)
     await given(seat, "disk all hang", "heal")
-    assert session.asked == ["disk n1,n2,n3,n4,n5 hang", "heal"]
+    assert session.submitted == ["disk n1,n2,n3,n4,n5 hang", "heal"]
 
 
 @pytest.mark.parametrize(
@@ -74,20 +76,20 @@ async def test_piped_commands_run_without_confirmation() -> None:
 async def test_piped_script_exits_after_its_last_response_with_its_status(line: str, ok: bool, code: int) -> None:
     seat, session = seated(asks=False)
     await given(seat, line)
-    seat.no_more_lines()
-    if session.asked:
+    seat.handle_eof()
+    if session.submitted:
         assert not seat.left.is_set()
-        session.tell(CommandDone(views.NOW, session.name, 1, line, ok, "none is in force"))
+        session.emit(CommandDone(views.NOW, session.name, 1, line, ok, "none is in force"))
         session.end()
-        await seat.hear()
+        await seat.receive_events()
     assert seat.left.is_set()
-    assert seat.code() == code
+    assert seat.exit_code() == code
 
 
 async def test_observer_can_query_but_not_send_commands(capsys: pytest.CaptureFixture[str]) -> None:
     seat, session = seated(observer=True)
     await given(seat, "crash n1", "n3")
-    assert session.asked == []
+    assert session.submitted == []
     assert capsys.readouterr().out.splitlines() == [
         "Error: this client is a read-only observer. Type help to list commands.",
         "n3 is the leader in term 8 and has committed up to entry 1204.",
@@ -100,25 +102,25 @@ async def test_stopping_the_lab_needs_two_consecutive_quits() -> None:
     assert not seat.left.is_set()
     await given(seat, "quit")
     assert seat.left.is_set()
-    assert seat.code() == GOOD
+    assert seat.exit_code() == GOOD
 
 
 async def test_ctrl_c_leaves_as_quit_does_and_counts_as_an_interrupt() -> None:
     seat, _ = seated()
-    seat.interrupted()
+    seat.handle_interrupt()
     assert not seat.left.is_set()
-    seat.interrupted()
+    seat.handle_interrupt()
     assert seat.left.is_set()
-    assert seat.code() == INTERRUPTED
+    assert seat.exit_code() == INTERRUPTED
 
 
 async def test_exit_code_is_the_checkers_verdict() -> None:
-    seat, session = seated(views.red_light())
-    session.tell(LabClosed(views.NOW, True, "the last operator left"))
+    seat, session = seated(views.violated_check())
+    session.emit(LabClosed(views.NOW, True, "the last operator left"))
     session.end()
-    await seat.hear()
+    await seat.receive_events()
     assert seat.left.is_set()
-    assert seat.code() == VIOLATION
+    assert seat.exit_code() == VIOLATION
 
 
 async def test_lost_connection_is_an_environment_failure(capsys: pytest.CaptureFixture[str]) -> None:
@@ -126,6 +128,6 @@ async def test_lost_connection_is_an_environment_failure(capsys: pytest.CaptureF
 
     seat, session = seated()
     session.end(LostSupervisor("the supervisor is gone"))
-    await seat.hear()
-    assert seat.code() == ENVIRONMENT
+    await seat.receive_events()
+    assert seat.exit_code() == ENVIRONMENT
     assert ": the supervisor is gone." in capsys.readouterr().out

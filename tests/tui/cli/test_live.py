@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.mistakes import MISTAKES
-from cluster.commands.toggles import mistakes
+from cluster.commands.mistakes import INJECTED_BUGS
+from cluster.commands.toggles import bug_settings
 from tui.cli import run
-from tui.cli.exits import GOOD, USAGE, complain
+from tui.cli.exits import GOOD, USAGE, print_error
 from tui.option_types import Duration
 
 
@@ -73,8 +73,8 @@ def test_all_script_errors_are_reported_before_startup(tmp_path: Path, capsys: p
 
 
 def test_multiline_error_keeps_its_lines(capsys: pytest.CaptureFixture[str]) -> None:
-    assert complain("one\ntwo", 3) == 3
-    assert complain("", 4) == 4
+    assert print_error("one\ntwo", 3) == 3
+    assert print_error("", 4) == 4
     assert capsys.readouterr().err == "faultline: one\nfaultline: two\nfaultline: \n"
 
 
@@ -82,12 +82,12 @@ def test_multiline_error_keeps_its_lines(capsys: pytest.CaptureFixture[str]) -> 
 def test_question_mark_lists_the_injectable_bugs(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert run([command, "--break", "?"]) == GOOD
     lines = capsys.readouterr().out.splitlines()
-    assert [line.split()[0] for line in lines if line[0] != " "] == sorted(mistakes())
+    assert [line.split()[0] for line in lines if line[0] != " "] == sorted(bug_settings())
     assert max(map(len, lines)) <= 80
     assert any("to trigger: disk all hang, then crash all, then heal" in line for line in lines) == (command == "live")
 
 
-@pytest.mark.parametrize("line", [line for mistake in MISTAKES.values() for line in mistake.shown_by])
+@pytest.mark.parametrize("line", [line for mistake in INJECTED_BUGS.values() for line in mistake.shown_by])
 def test_bug_triggers_are_valid_commands(line: str) -> None:
     parse(line)
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import EnvironmentFailed
-from scenarios.card.model import choose
+from scenarios.card.model import resolve_settings
 from scenarios.catalog import Incident
 from scenarios.drill.effects import read
 from scenarios.records.outcome import Outcome, Violations
@@ -69,7 +69,7 @@ def test_json_report_has_the_displayed_table(
     """QUORUM writes pass with any read level."""
 
     def instead(incident: Incident, asked: RunOptions, _runs: Path) -> Outcome:
-        toggles = choose(incident.card, asked.variant, asked.settings)
+        toggles = resolve_settings(incident.card, asked.variant, asked.settings)
         stale = 0 if toggles["write_level"] == "QUORUM" else 7
         return Outcome(
             slug="",
@@ -138,7 +138,7 @@ def test_machine_load_is_not_attributed_to_a_setting(
 
     busy = iter([1, 4])
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    monkeypatch.setattr("tui.cli.run_in_series.scale_here", lambda _: next(busy, 1))
+    monkeypatch.setattr("tui.cli.run_in_series.measure_scale", lambda _: next(busy, 1))
     run(["matrix", "stale-lock-holder", "--seed", "7", "--runs", str(tmp_path / "runs"), *options])
     assert asked_for[: len(scales)] == scales
 

@@ -10,15 +10,15 @@ import pytest
 from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
-from cluster.node.segments import Segments
-from cluster.supervisor.data import settled
+from cluster.node.segments import SegmentedLog
+from cluster.supervisor.data import apply_stored_membership
 from cluster.telemetry.control import LabSpec
 from tui.cli import run
 
 
 @pytest.fixture
 def survivor(tmp_path: Path) -> Path:
-    log = Segments(tmp_path / "n3")
+    log = SegmentedLog(tmp_path / "n3")
     log.append(
         [Persist(1, HardState(2, None), None, 1, (Entry(2, EntryKind.COMMAND, encode_write(Put("colour", "blue"))),))]
     )
@@ -38,7 +38,7 @@ def test_new_cluster_defaults_to_a_sibling_directory(survivor: Path, capsys: pyt
         "n2",
         "n3",
     ]
-    spec = settled(LabSpec(nodes=0, data_dir=f"{survivor}-recovered"))
+    spec = apply_stored_membership(LabSpec(nodes=0, data_dir=f"{survivor}-recovered"))
     assert spec.founders == ("n1", "n2", "n3")
 
 

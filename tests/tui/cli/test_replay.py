@@ -9,11 +9,11 @@ import msgspec
 import pytest
 
 from cluster.core.errors import UsageError
-from cluster.sim.repro import repro_of, written
+from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from tui.cli import run as run_command
-from tui.cli.replay import opened
+from tui.cli.replay import open_playback
 
 DRILL = str(Path(__file__).parents[1] / "golden" / "drill.flt")
 FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
@@ -22,8 +22,8 @@ FAILING = Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000)
 async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Path) -> None:
     outcome = run(FAILING)
     file = tmp_path / "repro.json"
-    file.write_bytes(written(repro_of(outcome)))
-    playback = opened(str(file))
+    file.write_bytes(encode_repro(build_repro(outcome)))
+    playback = open_playback(str(file))
     assert playback.note == ""
     assert playback.initial.lab is not None
     assert playback.initial.lab.mistakes == FAILING.mistakes
@@ -35,10 +35,10 @@ async def test_a_repro_is_a_recording_that_ends_with_its_violation(tmp_path: Pat
 
 
 async def test_diverged_repro_opens_with_a_warning(tmp_path: Path) -> None:
-    repro = msgspec.structs.replace(repro_of(run(FAILING)), trace_hash="0" * 32)
+    repro = msgspec.structs.replace(build_repro(run(FAILING)), trace_hash="0" * 32)
     file = tmp_path / "repro.json"
-    file.write_bytes(written(repro))
-    playback = opened(str(file))
+    file.write_bytes(encode_repro(repro))
+    playback = open_playback(str(file))
     await playback.close()
     assert "showing the stored recording" in playback.note
 
@@ -50,12 +50,12 @@ def test_unrecognized_file_is_rejected(tmp_path: Path, data: bytes, words: str) 
     file = tmp_path / "file"
     file.write_bytes(data)
     with pytest.raises(UsageError, match=words):
-        opened(str(file))
+        open_playback(str(file))
 
 
 def test_unreadable_file_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="cannot read"):
-        opened(str(tmp_path / "missing"))
+        open_playback(str(tmp_path / "missing"))
 
 
 def test_chapters_are_listed_without_the_dashboard(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -30,7 +30,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
         return outcome
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    monkeypatch.setattr("tui.cli.incident.scale_here", lambda _: 1)
+    monkeypatch.setattr("tui.cli.incident.measure_scale", lambda _: 1)
     return heard
 
 
@@ -58,7 +58,9 @@ def test_unused_backend_is_reported(
     monkeypatch: pytest.MonkeyPatch,
     refused_port: int,
 ) -> None:
-    monkeypatch.setattr("scenarios.run.external_servers.ask", lambda questions: dict.fromkeys(questions, ProbeResult()))
+    monkeypatch.setattr(
+        "scenarios.run.external_servers.probe_backends", lambda questions: dict.fromkeys(questions, ProbeResult())
+    )
     elsewhere = ["--backend", f"redis=redis://127.0.0.1:{refused_port}/0", "--runs", str(tmp_path)]
     run(["run", "stale-lock-holder", "--variant", "canonical", *elsewhere])
     assert "--backend redis is not used" in capsys.readouterr().err
@@ -87,7 +89,7 @@ def test_cpu_heavy_incident_is_scaled_by_its_cpu_shortfall(share: float, scale: 
 def test_busy_machine_raises_the_scale_unless_it_is_given(
     asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tui.cli.incident.scale_here", lambda _: 4)
+    monkeypatch.setattr("tui.cli.incident.measure_scale", lambda _: 4)
     run(["run", "2pc-in-doubt", "--runs", str(tmp_path)])
     assert "this machine is busy: running with --scale 4 (longer timeouts)" in capsys.readouterr().err
     run(["run", "2pc-in-doubt", "--scale", "1", "--runs", str(tmp_path)])

@@ -73,7 +73,7 @@ def test_missing_package_is_reported_before_recording(tmp_path: Path, monkeypatc
     def missing(name: str) -> object:
         raise EnvironmentFailed(f"pictures need {name}")
 
-    monkeypatch.setattr(drawing, "needed", missing)
+    monkeypatch.setattr(drawing, "require_package", missing)
     with pytest.raises(EnvironmentFailed, match="pictures need cairosvg"):
         command.main(["--out", str(tmp_path / "out")], standalone_mode=False)
     assert not (tmp_path / "out").exists()

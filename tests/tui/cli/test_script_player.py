@@ -13,7 +13,7 @@ from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views
 from tests.tui.fake_session import FakeSession
-from tui.cli.script_player import derive_interactive_verdict, is_cluster_ready, play
+from tui.cli.script_player import derive_interactive_verdict, is_cluster_ready, run_script
 
 
 class Timed(FakeSession):
@@ -34,20 +34,20 @@ SCRIPT = parse_script_lines("at 0.02 heal\nat 0 pause leader 2s\nat 0.01 cut lea
 async def test_lines_are_submitted_in_order_and_not_early() -> None:
     session = Timed()
     zero_s = asyncio.get_running_loop().time()
-    await play(session, ScriptTracker(SCRIPT), zero_s)
-    assert session.asked == ["pause leader for 2s", "cut leader | rest", "heal"]
+    await run_script(session, ScriptTracker(SCRIPT), zero_s)
+    assert session.submitted == ["pause leader for 2s", "cut leader | rest", "heal"]
     assert all(at_s >= zero_s + due_s for at_s, due_s in zip(session.times_s, (0.0, 0.01, 0.02), strict=True))
 
 
 async def test_overdue_lines_are_submitted_at_once() -> None:
     session = Timed()
-    await play(session, ScriptTracker(SCRIPT), asyncio.get_running_loop().time() - 3_600)
-    assert len(session.asked) == 3
+    await run_script(session, ScriptTracker(SCRIPT), asyncio.get_running_loop().time() - 3_600)
+    assert len(session.submitted) == 3
 
 
 async def test_rejected_submission_stops_the_script() -> None:
     with pytest.raises(UsageError, match="observes"):
-        await play(Timed(observer=True), ScriptTracker(SCRIPT), 0.0)
+        await run_script(Timed(observer=True), ScriptTracker(SCRIPT), 0.0)
 
 
 def test_time_zero_requires_all_nodes_reporting_and_a_leader() -> None:

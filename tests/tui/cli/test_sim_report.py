@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
-from cluster.sim.exercised import Exercised
+from cluster.sim.exercised import RunCounters
 from tui.cli import run
-from tui.cli.sim import summary
+from tui.cli.sim import format_sweep_report
 
 
 def test_report_labels_counters_and_minimized_repros(tmp_path, capsys):
@@ -15,17 +15,18 @@ def test_report_labels_counters_and_minimized_repros(tmp_path, capsys):
     arguments = ["sim", "--seeds", "1", "--calm", "--script", str(script), "--out", str(tmp_path)]
     run([*arguments, "--json"])
     report = json.loads(capsys.readouterr().out)
-    report["exercised"] = dict.fromkeys(Exercised.__struct_fields__, 1)
+    report["exercised"] = dict.fromkeys(RunCounters.__struct_fields__, 1)
     (violation,) = report["violations"]
     violation.update(at_step=90, faults=3, repro_steps=90, repro_faults=3)
-    text = summary(report)
+    text = format_sweep_report(report)
     assert "1 crash, 1 partition," in text
     assert "minimized" not in text
     assert "--do blame" not in text
 
     violation.update(repro_steps=40, repro_faults=1)
-    assert f"minimized repro: {violation['repro']} (the script and 1 sampled fault, fails at step 40)" in summary(
-        report
+    assert (
+        f"minimized repro: {violation['repro']} (the script and 1 sampled fault, fails at step 40)"
+        in format_sweep_report(report)
     )
 
     run([*arguments, "--break", "ack_before_fsync"])

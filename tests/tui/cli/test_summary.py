@@ -8,13 +8,13 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.happened import fault, light, opened, ops, ready, role, state, up
-from tui.cli.summary import at_a_glance, farewell, summary
+from tui.cli.summary import format_exit_summary, format_lab_status, format_report
 
 
 def _words(*events: e.Event) -> list[str]:
     reporter = Reporter()
     reporter.feed([opened(), *events])
-    return summary(reporter.document()).splitlines()
+    return format_report(reporter.document()).splitlines()
 
 
 def test_unmeasured_values_are_labeled() -> None:
@@ -30,7 +30,10 @@ def test_unmeasured_values_are_labeled() -> None:
 def test_kept_lab_is_not_an_unclean_exit() -> None:
     reporter = Reporter()
     reporter.feed([opened()])
-    assert summary({**reporter.document(), "kept": "1"}).splitlines()[-1] == "exit       none: the lab is still running"
+    assert (
+        format_report({**reporter.document(), "kept": "1"}).splitlines()[-1]
+        == "exit       none: the lab is still running"
+    )
 
 
 def test_report_of_a_passing_run() -> None:
@@ -83,22 +86,24 @@ def test_report_of_a_failing_run() -> None:
 
 
 def test_exit_summary_is_one_line() -> None:
-    assert farewell(EMPTY) == "the lab did not start"
+    assert format_exit_summary(EMPTY) == "the lab did not start"
     begun = [opened(), *up(), role("n1", "leader", 1, 10), fault(1, "pause n2", 20), ops(95_000_000, ok=7, invoked=9)]
-    assert farewell(fold_all(EMPTY, begun)) == "ran 1:35 · 1 fault · 1 leader term · 7 of 9 operations ok"
-    assert farewell(fold_all(EMPTY, [*begun, light("acked", "ok", 5)])).endswith("all checks passed")
-    assert farewell(fold_all(EMPTY, [*begun, light("acked", "unknown", 5)])).endswith("some checks inconclusive")
-    assert farewell(fold_all(EMPTY, [*begun, light("acked", "violated", 5, "x")])).endswith(
+    assert format_exit_summary(fold_all(EMPTY, begun)) == "ran 1:35 · 1 fault · 1 leader term · 7 of 9 operations ok"
+    assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "ok", 5)])).endswith("all checks passed")
+    assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "unknown", 5)])).endswith(
+        "some checks inconclusive"
+    )
+    assert format_exit_summary(fold_all(EMPTY, [*begun, light("acked", "violated", 5, "x")])).endswith(
         "VIOLATED: write durability"
     )
 
 
 def test_lab_status_shows_size_age_leader_and_faults() -> None:
     began = fold_all(EMPTY, [opened(), *up()])
-    assert at_a_glance(EMPTY) == "starting"
-    assert at_a_glance(began) == "3 nodes, 0:00, no leader, no faults"
+    assert format_lab_status(EMPTY) == "starting"
+    assert format_lab_status(began) == "3 nodes, 0:00, no leader, no faults"
     more = [state("n2", 252_000_000, role="leader"), fault(1, "pause n1", 252_000_000), e.LabKept(252_000_000)]
-    assert at_a_glance(fold_all(began, more)) == "3 nodes, 4:12, leader n2, 1 fault, kept"
+    assert format_lab_status(fold_all(began, more)) == "3 nodes, 4:12, leader n2, 1 fault, kept"
 
 
 def test_counts_are_totals_and_truncated_lists_say_so() -> None:
@@ -124,7 +129,7 @@ def test_exit_summary_counts_faults_and_terms_dropped_from_the_view() -> None:
             e.FaultEnded(number, number, "expired", ""),
             role("n1", "leader", number, number),
         ]
-    assert "150 faults · 150 leader terms" in farewell(fold_all(EMPTY, events))
+    assert "150 faults · 150 leader terms" in format_exit_summary(fold_all(EMPTY, events))
 
 
 def test_time_origins_are_explained_only_for_a_script() -> None:
@@ -132,5 +137,5 @@ def test_time_origins_are_explained_only_for_a_script() -> None:
     reporter.feed([opened()])
     report = reporter.document()
     line = {"line": 1, "text": "crash leader", "outcome": "done", "counts": {"done": 1}, "detail": "crashed n1"}
-    assert "script times" not in summary(report)
-    assert summary({**report, "script": [line, line]}).count("script times") == 1
+    assert "script times" not in format_report(report)
+    assert format_report({**report, "script": [line, line]}).count("script times") == 1

@@ -7,7 +7,7 @@ import shlex
 import pytest
 
 from tui.cli import typed_commands as module
-from tui.cli.typed_commands import STARTED_AS, as_typed
+from tui.cli.typed_commands import STARTED_AS, with_launcher_name
 
 MESSAGE = (
     "faultline attach 12 reattaches; `faultline drill` (see faultline --help). Use faultline within faultline.toml"
@@ -22,6 +22,6 @@ def test_the_start_script_is_named_as_it_was_called(
     monkeypatch.setenv(STARTED_AS, called)
     monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
     name = shlex.quote(called) if called and not installed else "faultline"
-    assert as_typed(MESSAGE) == (
+    assert with_launcher_name(MESSAGE) == (
         f"{name} attach 12 reattaches; `{name} drill` (see {name} --help). Use faultline within faultline.toml"
     )

@@ -13,7 +13,7 @@ from tests.tui.golden.kept_runs import incidents_at
 from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
-from tui.cli.watch_summary import leaving
+from tui.cli.watch_summary import summarize_session
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import ENDED
 from tui.modes.incidents.view import SIDES
@@ -31,7 +31,7 @@ def changed(side: str, **fields: object) -> RunView:
 
 
 def left(**runs: RunView) -> tuple[list[str], int]:
-    return leaving(SLUG, {(SLUG, side): run for side, run in runs.items()})
+    return summarize_session(SLUG, {(SLUG, side): run for side, run in runs.items()})
 
 
 def in_files(root: Path, *, other_faults: bool = False) -> dict[str, RunView]:
@@ -46,7 +46,7 @@ def in_files(root: Path, *, other_faults: bool = False) -> dict[str, RunView]:
 
 def test_no_runs_give_no_summary() -> None:
     assert left() == ([], GOOD)
-    assert leaving("another", {(SLUG, "broken"): OVER["broken"]}) == ([], GOOD)
+    assert summarize_session("another", {(SLUG, "broken"): OVER["broken"]}) == ([], GOOD)
 
 
 def test_one_variant_is_reported_as_a_run() -> None:
@@ -118,7 +118,7 @@ def test_verdicts_from_earlier_sessions_are_ignored(
         app.context.controller(IncidentsMode).runs.newest[SLUG, "broken"] = CUT_SHORT
         return []
 
-    monkeypatch.setattr("tui.cli.dashboard.need_terminal", lambda: None)
+    monkeypatch.setattr("tui.cli.dashboard.require_terminal", lambda: None)
     monkeypatch.setattr("tui.cli.dashboard.run_app", quit_early)
     assert run(["run", SLUG, "--watch", "--runs", str(tmp_path)]) == UNKNOWN
     assert capsys.readouterr().out.splitlines() == [ENDED_LINE]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tui.cli import Commands, run
-from tui.cli.help_lines import folded
+from tui.cli import LazyCommandGroup, run
+from tui.cli.help_lines import rewrap_help
 from tui.cli.wrapping import COLUMNS_MAX, wrap_report
 
 
@@ -27,7 +27,7 @@ def test_only_long_lines_are_wrapped(monkeypatch: pytest.MonkeyPatch) -> None:
     assert wrap_report(f"{table}\n\n  - one two three four") == f"{table}\n\n  - one two three\n    four"
 
 
-@pytest.mark.parametrize("command", ["", *Commands.HELP])
+@pytest.mark.parametrize("command", ["", *LazyCommandGroup.HELP])
 def test_help_fits_a_small_terminal(
     command: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -64,4 +64,4 @@ def test_help_fits_a_small_terminal(
     ids=["short", "beside", "below", "three columns", "two lines beside", "a command", "sentences"],
 )
 def test_wide_help_wraps_with_a_hanging_indent(text: str, shown: str) -> None:
-    assert folded(text, 33) == shown
+    assert rewrap_help(text, 33) == shown

@@ -7,10 +7,10 @@ import re
 import pytest
 
 from cluster.check.formats import read
-from cluster.check.judge import judge
-from cluster.check.operations import operations_of_entries
-from cluster.check.witness import Witness, witness
-from tui.cli.witness_picture import VALUE_MAX, picture
+from cluster.check.judge import check_history
+from cluster.check.operations import build_operations
+from cluster.check.witness import Witness, build_witness
+from tui.cli.witness_picture import VALUE_MAX, draw_witness
 
 
 def stale(old: str, new: str, process: str = "7") -> Witness:
@@ -22,16 +22,16 @@ def stale(old: str, new: str, process: str = "7") -> Witness:
         for n, (f, value) in enumerate(steps)
         for kind in ("invoke", "ok")
     ]
-    operations = operations_of_entries(read("\n".join(records)))
-    (finding,) = judge(operations).findings
-    return witness(finding, operations.by_key[""])
+    operations = build_operations(read("\n".join(records)))
+    (finding,) = check_history(operations).findings
+    return build_witness(finding, operations.by_key[""])
 
 
 @pytest.mark.parametrize("width", [60, 80, 120, 200])
 @pytest.mark.parametrize("digits", [1, 6, 20, 40, 90, 300])
 def test_values_are_not_truncated(width: int, digits: int) -> None:
     old, new = "8" * digits, "9" * digits
-    lines = picture(stale(old, new), width)
+    lines = draw_witness(stale(old, new), width)
     assert max(map(len, lines)) <= width
     whole = "".join("".join(lines).split())
     assert {len(run) for run in re.findall("8+|9+", whole.replace("line", " "))} <= {digits, 1}
@@ -40,18 +40,18 @@ def test_values_are_not_truncated(width: int, digits: int) -> None:
 
 
 def test_labels_appear_in_the_lanes_when_they_fit() -> None:
-    narrow, wide = (picture(stale("800004", "800005" * 6), width) for width in (60, 120))
+    narrow, wide = (draw_witness(stale("800004", "800005" * 6), width) for width in (60, 120))
     assert "├ b read 800004 ┤" in narrow[1]
     assert "├a" in narrow[0]
     assert f"├ a write {'800005' * 6} ┤" in wide[0]
 
 
 def test_very_long_value_is_elided_with_a_note() -> None:
-    text = " ".join(picture(stale("1" * 900, "2"), 80))
+    text = " ".join(draw_witness(stale("1" * 900, "2"), 80))
     assert f"({900 - VALUE_MAX:,} characters omitted" in re.sub(r"\s+", " ", text)
 
 
 def test_long_names_leave_room_for_the_lanes() -> None:
-    lines = picture(stale("1", "2", process="0f8fad5b-d9cb-469f-a165-70867728950e-"), 80)
+    lines = draw_witness(stale("1", "2", process="0f8fad5b-d9cb-469f-a165-70867728950e-"), 80)
     assert max(map(len, lines)) <= 80
     assert "├ b read 1 ┤" in lines[1]

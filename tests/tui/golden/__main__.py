@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, golden, shown
+from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, golden_path, render_scene
 
 
 async def _regenerate() -> None:
@@ -12,8 +12,8 @@ async def _regenerate() -> None:
         old.unlink()
     for scene in SCENES:
         for size in scene.sizes:
-            golden(scene, size).write_text((await shown(scene, size)).text, encoding="utf-8")
-    golden(*COLOURED).with_suffix(".svg").write_text((await shown(*COLOURED)).svg, encoding="utf-8")
+            golden_path(scene, size).write_text((await render_scene(scene, size)).text, encoding="utf-8")
+    golden_path(*COLOURED).with_suffix(".svg").write_text((await render_scene(*COLOURED)).svg, encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -11,13 +11,13 @@ from cluster.session.playback import Playback, Recording
 from cluster.telemetry.view import EMPTY, ClusterView
 from scenarios.catalog import load
 from tests.tui.builders import ui_state
-from tests.tui.debug_runs import opened
-from tests.tui.drill_views import MOMENTS, StandingDrill
+from tests.tui.debug_runs import new_debug_run
+from tests.tui.drill_views import MOMENTS, FakeDrill
 from tests.tui.golden.kept_runs import incidents_at
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES
 from tui.state import UiState
-from tui.tools.screenshots.capture import Picture, picture_of_dashboard
+from tui.tools.screenshots.capture import Screenshot, capture_dashboard
 from tui.tools.screenshots.moments import view_when
 
 FOLDER = Path(__file__).parent
@@ -128,28 +128,28 @@ def _headlines() -> tuple[str, ...]:
     return tuple(card.demo.headline for card in cards if card.demo is not None)
 
 
-async def shown(scene: Scene, size: tuple[int, int]) -> Picture:
+async def render_scene(scene: Scene, size: tuple[int, int]) -> Screenshot:
     """Render a scene at a terminal size."""
     if scene.drill:
         ui = ui_state(screen="desk", lab=False)
-        return await picture_of_dashboard(EMPTY, size, scene.keys, ui, drill=StandingDrill(MOMENTS[scene.drill]))
+        return await capture_dashboard(EMPTY, size, scene.keys, ui, drill=FakeDrill(MOMENTS[scene.drill]))
     if scene.debug:
-        run = opened()
+        run = new_debug_run()
         await run.play()
-        return await picture_of_dashboard(
+        return await capture_dashboard(
             EMPTY, size, scene.keys, UiState(screen="time", lab=False, ascii=scene.ascii), debugged=run
         )
     if scene.screen:
         demo = DemoState(STOPS, step=scene.step, headlines=_headlines()) if scene.screen == "demo" else None
         ui = ui_state(demo, screen=scene.screen, slug="stale-lock-holder", ascii=scene.ascii)
-        return await picture_of_dashboard(EMPTY, size, scene.keys, ui, incidents=incidents_at(scene.at_s, scene.sides))
+        return await capture_dashboard(EMPTY, size, scene.keys, ui, incidents=incidents_at(scene.at_s, scene.sides))
     if not scene.replay:
-        return await picture_of_dashboard(view_at(scene.at_s), size, scene.keys, UiState(ascii=scene.ascii))
+        return await capture_dashboard(view_at(scene.at_s), size, scene.keys, UiState(ascii=scene.ascii))
     playback = Playback.open(RECORDING)
     view = playback.seek(round(scene.at_s * SECOND))
     ui = UiState(mode="REPLAY", observer=True, paused=True)
-    return await picture_of_dashboard(view, size, scene.keys, ui, session=playback)
+    return await capture_dashboard(view, size, scene.keys, ui, session=playback)
 
 
-def golden(scene: Scene, size: tuple[int, int]) -> Path:
+def golden_path(scene: Scene, size: tuple[int, int]) -> Path:
     return FOLDER / f"{scene.name}-{size[0]}x{size[1]}.txt"

@@ -7,12 +7,12 @@ import asyncio
 import pytest
 
 from cluster.telemetry.view import ClusterView
-from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, Scene, golden, shown
+from tests.tui.golden.scenes import COLOURED, FOLDER, SCENES, Scene, golden_path, render_scene
 from tui.shell.painter import Painter
 from tui.state import UiState
 
 REGENERATE_HINT = "review the diff; if the change is intended, run: python -m tests.tui.golden"
-CASES = [pytest.param(scene, size, id=golden(scene, size).stem) for scene in SCENES for size in scene.sizes]
+CASES = [pytest.param(scene, size, id=golden_path(scene, size).stem) for scene in SCENES for size in scene.sizes]
 # The default tier renders each scene at its first size, except where a larger size covers more code.
 DEFAULT_SIZES = {scene.name: scene.sizes[0] for scene in SCENES} | {
     "live-calm": (120, 36),
@@ -29,7 +29,7 @@ TIERED_CASES = [
     pytest.param(
         scene,
         size,
-        id=golden(scene, size).stem,
+        id=golden_path(scene, size).stem,
         marks=() if size == DEFAULT_SIZES[scene.name] else pytest.mark.exhaustive,
     )
     for scene in SCENES
@@ -43,8 +43,8 @@ def test_default_sizes_refer_to_existing_screens() -> None:
 
 @pytest.mark.parametrize(("scene", "size"), TIERED_CASES)
 async def test_screen_matches_golden_file(scene: Scene, size: tuple[int, int]) -> None:
-    text = (await shown(scene, size)).text
-    assert text == golden(scene, size).read_text(encoding="utf-8"), REGENERATE_HINT
+    text = (await render_scene(scene, size)).text
+    assert text == golden_path(scene, size).read_text(encoding="utf-8"), REGENERATE_HINT
 
 
 @pytest.mark.parametrize(
@@ -61,17 +61,17 @@ async def test_capture_does_not_depend_on_idle_detection(
     """Textual infers idleness from low CPU use, so its pause returns immediately on an overloaded machine."""
     monkeypatch.setattr("textual.pilot.wait_for_idle", lambda _=0: asyncio.sleep(0))
     scene = next(scene for scene in SCENES if scene.name == name)
-    assert (await shown(scene, size)).text == golden(scene, size).read_text(encoding="utf-8")
+    assert (await render_scene(scene, size)).text == golden_path(scene, size).read_text(encoding="utf-8")
 
 
 async def test_coloured_screen_matches_golden_svg() -> None:
-    svg = (await shown(*COLOURED)).svg
-    assert svg == golden(*COLOURED).with_suffix(".svg").read_text(encoding="utf-8"), REGENERATE_HINT
+    svg = (await render_scene(*COLOURED)).svg
+    assert svg == golden_path(*COLOURED).with_suffix(".svg").read_text(encoding="utf-8"), REGENERATE_HINT
 
 
 @pytest.mark.parametrize(("scene", "size"), CASES)
 def test_golden_file_has_its_size_and_complete_borders(scene: Scene, size: tuple[int, int]) -> None:
-    lines = golden(scene, size).read_text(encoding="utf-8").splitlines()
+    lines = golden_path(scene, size).read_text(encoding="utf-8").splitlines()
     assert len(lines) == size[1]
     assert max(map(len, lines)) <= size[0]
     screen = "".join(lines)
@@ -81,7 +81,7 @@ def test_golden_file_has_its_size_and_complete_borders(scene: Scene, size: tuple
 
 
 def test_every_golden_file_belongs_to_a_scene() -> None:
-    wanted = {golden(scene, size).name for scene in SCENES for size in scene.sizes}
+    wanted = {golden_path(scene, size).name for scene in SCENES for size in scene.sizes}
     assert {path.name for path in FOLDER.glob("*-*x*.txt")} == wanted
     assert (FOLDER / "drill.flt").stat().st_size < 200_000
 
@@ -96,7 +96,7 @@ async def test_comparison_detects_an_injected_change(monkeypatch: pytest.MonkeyP
 
     monkeypatch.setattr(Painter, "rows", off_by_one)
     scene = SCENES[0]
-    assert (await shown(scene, (80, 24))).text != golden(scene, (80, 24)).read_text(encoding="utf-8")
+    assert (await render_scene(scene, (80, 24))).text != golden_path(scene, (80, 24)).read_text(encoding="utf-8")
 
 
 def test_ascii_screens_contain_only_ascii():

@@ -16,7 +16,7 @@ from tests.tui.running_app import painted, toasts
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
-from tui.shell.config import COMPLAINTS_MAX, SETTINGS, choose, keep_lines, merged_config
+from tui.shell.config import SETTINGS, WARNINGS_MAX, load_config, save_choice, save_history
 
 
 def write_config(path: Path, text: str | bytes) -> Path:
@@ -28,7 +28,7 @@ def write_config(path: Path, text: str | bytes) -> Path:
 def test_precedence_is_option_environment_file_saved_choice(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "glyphs": "ascii"}')
     file = write_config(tmp_path, 'theme = "gruvbox"\nmotion = "reduced"\n')
-    config = merged_config(
+    config = load_config(
         {"theme": "dracula"}, {"FAULTLINE_THEME": "monokai", "FAULTLINE_MOTION": "full"}, file, tmp_path
     )
     assert {name: (value.text, value.source) for name, value in config.values.items()} == {
@@ -40,15 +40,15 @@ def test_precedence_is_option_environment_file_saved_choice(tmp_path: Path) -> N
         "title": ("on", "default"),
         "clipboard": ("osc52", "default"),
     }
-    assert merged_config({}, {"FAULTLINE_THEME": "monokai"}, file, tmp_path).of("theme") == "monokai"
-    assert merged_config({}, {}, file, tmp_path).values["theme"].source == f"{file}:1"
+    assert load_config({}, {"FAULTLINE_THEME": "monokai"}, file, tmp_path).of("theme") == "monokai"
+    assert load_config({}, {}, file, tmp_path).values["theme"].source == f"{file}:1"
 
 
 def test_reading_one_setting_does_not_import_textual(tmp_path: Path) -> None:
     """Validating the theme would import Textual."""
     (tmp_path / "choices.json").write_text('{"theme": "nord", "glyphs": "ascii"}')
     code = (
-        "import sys; from pathlib import Path; from tui.shell.config import merged_config; home = Path(sys.argv[1])\n"
+        "import sys; from pathlib import Path; from tui.shell.config import load_config; home = Path(sys.argv[1])\n"
         "print(merged_config({}, {}, home / 'config.toml', home, ('glyphs',)).of('glyphs'), 'textual' in sys.modules)"
     )
     write_config(tmp_path, 'theme = "gruvbox"')
@@ -73,7 +73,7 @@ def test_reading_one_setting_does_not_import_textual(tmp_path: Path) -> None:
 )
 def test_invalid_line_is_skipped_with_a_warning(tmp_path: Path, line: str, message: str) -> None:
     file = write_config(tmp_path, f'quit = "at-once"\n{line}\n' + ('clipboard = "wl-copy"\n' if line[0] != "[" else ""))
-    config = merged_config({}, {}, file, None)
+    config = load_config({}, {}, file, None)
     assert config.of("quit") == "at-once"
     assert config.of("clipboard") == ("wl-copy" if line[0] != "[" else "osc52")
     (complaint,) = config.complaints
@@ -86,19 +86,19 @@ def test_non_text_config_gives_one_warning(tmp_path: Path) -> None:
     (tmp_path / "folder").mkdir()
     write_config(tmp_path, b"\x7fELF\x00\x01\xff\xfe" * 100)
     for name in ("pipe", "folder", "config.toml"):
-        config = merged_config({}, {}, tmp_path / name, None)
+        config = load_config({}, {}, tmp_path / name, None)
         assert len(config.complaints) == 1
         assert str(tmp_path / name) in config.complaints[0]
         assert {value.source for value in config.values.values()} == {"default"}
-    assert merged_config({}, {}, tmp_path / "nothing", None).complaints == ()
+    assert load_config({}, {}, tmp_path / "nothing", None).complaints == ()
 
 
 def test_number_of_warnings_is_limited(tmp_path: Path) -> None:
-    assert len(merged_config({}, {}, write_config(tmp_path, "nonsense\n" * 3_000), None).complaints) == COMPLAINTS_MAX
+    assert len(load_config({}, {}, write_config(tmp_path, "nonsense\n" * 3_000), None).complaints) == WARNINGS_MAX
 
 
 def test_invalid_variable_is_ignored_with_a_warning() -> None:
-    config = merged_config({}, {"FAULTLINE_GLYPHS": "morse"}, None, None)
+    config = load_config({}, {"FAULTLINE_GLYPHS": "morse"}, None, None)
     assert (config.of("glyphs"), config.complaints) == (
         "unicode",
         ('FAULTLINE_GLYPHS=morse: expected "unicode" or "ascii"',),
@@ -106,13 +106,13 @@ def test_invalid_variable_is_ignored_with_a_warning() -> None:
 
 
 def test_choice_is_saved_unless_another_source_overrides_it(tmp_path: Path) -> None:
-    free = merged_config({}, {}, None, tmp_path)
-    assert choose(free, tmp_path, "theme", "nord") == "theme nord (saved)"
-    assert merged_config({}, {}, None, tmp_path).of("theme") == "nord"
+    free = load_config({}, {}, None, tmp_path)
+    assert save_choice(free, tmp_path, "theme", "nord") == "theme nord (saved)"
+    assert load_config({}, {}, None, tmp_path).of("theme") == "nord"
     file = write_config(tmp_path, 'theme = "gruvbox"')
-    message = choose(merged_config({}, {}, file, tmp_path), tmp_path, "theme", "dracula")
+    message = save_choice(load_config({}, {}, file, tmp_path), tmp_path, "theme", "dracula")
     assert message == f"theme dracula (this session only: {file}:1 sets gruvbox)"
-    message = choose(merged_config({"theme": "paper"}, {}, None, tmp_path), tmp_path, "theme", "dracula")
+    message = save_choice(load_config({"theme": "paper"}, {}, None, tmp_path), tmp_path, "theme", "dracula")
     assert message == "theme dracula (this session only: the command line sets paper)"
     assert json.loads((tmp_path / "choices.json").read_text()) == {"theme": "nord"}
 
@@ -120,13 +120,13 @@ def test_choice_is_saved_unless_another_source_overrides_it(tmp_path: Path) -> N
 @pytest.mark.parametrize("text", ["", "[1]", "\0", '{"theme": 3}', '{"theme": "mauve"}'])
 def test_corrupt_choices_file_is_ignored(tmp_path: Path, text: str) -> None:
     (tmp_path / "choices.json").write_text(text)
-    config = merged_config({}, {}, None, tmp_path)
+    config = load_config({}, {}, None, tmp_path)
     assert (config.of("theme"), config.complaints) == (SETTINGS["theme"].default, ())
 
 
 async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_path: Path) -> None:
     file = write_config(tmp_path, 'quit = "at-once"\nglyphs = 3\nclipboard = "no-such-command"\nmotion = "reduced"')
-    config = merged_config({}, {}, file, tmp_path)
+    config = load_config({}, {}, file, tmp_path)
     app = FaultlineApp(
         FakeSession(),
         healthy(),
@@ -147,7 +147,7 @@ async def test_dashboard_shows_config_warnings_and_applies_valid_settings(tmp_pa
 
 
 async def test_clipboard_command_receives_the_text(tmp_path: Path) -> None:
-    config = merged_config({}, {"FAULTLINE_CLIPBOARD": f"dd of={tmp_path}/taken"}, None, None)
+    config = load_config({}, {"FAULTLINE_CLIPBOARD": f"dd of={tmp_path}/taken"}, None, None)
     app = FaultlineApp(
         FakeSession(),
         healthy(),
@@ -164,7 +164,7 @@ async def test_clipboard_command_receives_the_text(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("said", "takes"), [("on", True), ("off", False)])
 def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
-    config = merged_config({}, {"FAULTLINE_MOUSE": said}, None, None)
+    config = load_config({}, {"FAULTLINE_MOUSE": said}, None, None)
     assert (
         FaultlineApp(FakeSession(), healthy(), ui_state(), staging=DashboardOptions(config=config)).takes_mouse is takes
     )
@@ -172,13 +172,13 @@ def test_the_mouse_can_be_left_to_the_terminal(said: str, takes: bool) -> None:
 
 def test_command_history_is_persisted(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "lines": "none"}')
-    assert merged_config({}, {}, None, tmp_path).lines == ()
-    keep_lines(tmp_path, (), ("crash n1", "heal"))
-    kept = merged_config({}, {}, None, tmp_path)
+    assert load_config({}, {}, None, tmp_path).lines == ()
+    save_history(tmp_path, (), ("crash n1", "heal"))
+    kept = load_config({}, {}, None, tmp_path)
     assert (kept.lines, kept.of("theme")) == (("crash n1", "heal"), "nord")
-    keep_lines(tmp_path / "gone", (), ("undo",))
-    keep_lines(tmp_path, kept.lines, kept.lines)
-    assert merged_config({}, {}, None, tmp_path).lines == kept.lines
+    save_history(tmp_path / "gone", (), ("undo",))
+    save_history(tmp_path, kept.lines, kept.lines)
+    assert load_config({}, {}, None, tmp_path).lines == kept.lines
 
 
 @pytest.mark.parametrize(("alias", "name", "value"), [("signs", "glyphs", "ascii"), ("leave", "quit", "at-once")])
@@ -187,9 +187,9 @@ def test_released_setting_names_work_in_every_source(tmp_path: Path, alias: str,
     (tmp_path / "choices.json").write_text(json.dumps({alias: value}))
     variable = f"FAULTLINE_{alias.upper()}"
     by_source = {
-        f"{file}:1": merged_config({}, {}, file, None),
-        variable: merged_config({}, {variable: value}, None, None),
-        "last choice": merged_config({}, {}, None, tmp_path),
+        f"{file}:1": load_config({}, {}, file, None),
+        variable: load_config({}, {variable: value}, None, None),
+        "last choice": load_config({}, {}, None, tmp_path),
     }
     for source, config in by_source.items():
         assert (config.of(name), config.values[name].source, config.complaints) == (value, source, ())
@@ -198,14 +198,14 @@ def test_released_setting_names_work_in_every_source(tmp_path: Path, alias: str,
 
 def test_current_name_wins_over_its_alias_only_within_one_source(tmp_path: Path) -> None:
     file = write_config(tmp_path, 'glyphs = "unicode"\nsigns = "ascii"')
-    assert merged_config({}, {}, file, None).of("glyphs") == "unicode"
+    assert load_config({}, {}, file, None).of("glyphs") == "unicode"
     environment = {"FAULTLINE_SIGNS": "ascii"}
-    assert merged_config({}, environment, file, None).of("glyphs") == "ascii"
-    assert merged_config({}, environment | {"FAULTLINE_GLYPHS": "unicode"}, None, None).of("glyphs") == "unicode"
+    assert load_config({}, environment, file, None).of("glyphs") == "ascii"
+    assert load_config({}, environment | {"FAULTLINE_GLYPHS": "unicode"}, None, None).of("glyphs") == "unicode"
 
 
 def test_warning_names_the_alias_that_the_user_wrote(tmp_path: Path) -> None:
     file = write_config(tmp_path, '\nleave = "never"')
-    in_file, in_environment = merged_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).complaints
+    in_file, in_environment = load_config({}, {"FAULTLINE_LEAVE": "soon"}, file, None).complaints
     assert in_file.startswith(f'{file}:2: leave is "never"')
     assert in_environment.startswith("FAULTLINE_LEAVE=soon")

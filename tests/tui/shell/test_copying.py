@@ -13,7 +13,7 @@ from cluster.telemetry import events as e
 from tests.tui.running_app import dashboard, painted, toasts
 from tests.tui.sample_raft_gossip import ZERO
 from tui.app import FaultlineApp
-from tui.shell.config import OSC52, merged_config
+from tui.shell.config import OSC52, load_config
 from tui.state import Row, UiState
 from tui.terminal.clipboard import CLIPBOARD_BYTES_MAX, Clipboard
 
@@ -32,7 +32,7 @@ async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_pat
     async with dashboard(UiState(pane=4)) as (app, session, pilot):
         at_home(app, tmp_path)
         long = "isolate n1,n2,n3 " * 12
-        session.tell(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
+        session.emit(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
         await painted(pilot)
         await pilot.press("y")
         await painted(pilot)
@@ -44,8 +44,8 @@ async def test_an_event_is_copied_whole_to_the_clipboard_and_into_a_file(tmp_pat
 async def test_visible_events_are_copied_in_full() -> None:
     async with dashboard(UiState(pane=4)) as (app, session, pilot):
         long = "isolate n1,n2,n3 " * 12
-        session.tell(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
-        session.tell(e.FaultBegan(ZERO, 2, "isolate", "isolate n4", "isolate n4", ("n4",), 0, "you"))
+        session.emit(e.FaultBegan(ZERO, 1, "isolate", long, long, ("n1",), 0, "you"))
+        session.emit(e.FaultBegan(ZERO, 2, "isolate", "isolate n4", "isolate n4", ("n4",), 0, "you"))
         await painted(pilot)
         await pilot.press("Y")
         assert long.strip() in app.clipboard.splitlines()[-2]
@@ -57,7 +57,7 @@ async def test_a_fault_is_copied_as_the_command_that_repeats_it() -> None:
         await pilot.press("y")
         assert app.clipboard == ""
         assert toasts(app)[-1] == "nothing to copy"
-        session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n2", "isolate leader", ("n2",), 0, "you"))
+        session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n2", "isolate leader", ("n2",), 0, "you"))
         await painted(pilot)
         await pilot.press("y")
         assert app.clipboard == "isolate n2"
@@ -121,7 +121,7 @@ async def test_default_clipboard_is_pbcopy_only_on_macos(tmp_path: Path, monkeyp
     pbcopy.write_text('#!/bin/sh\ncat > "$0.text"\nprintf %s "$LC_ALL" > "$0.locale"\n')
     pbcopy.chmod(0o700)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=os.pathsep)
-    command = merged_config({}, {}, None, None).of("clipboard")
+    command = load_config({}, {}, None, None).of("clipboard")
     async with dashboard() as (app, _, pilot):
         Clipboard(app, tmp_path, None if command == OSC52 else command).copy("φ ★")
         while not toasts(app):

@@ -19,7 +19,7 @@ from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.demo.state import DemoState
 from tui.modes.lab.screens.inspector import InspectorScreen
 from tui.modes.lab.state import LabState
-from tui.shell.config import merged_config
+from tui.shell.config import load_config
 from tui.shell.help_screen import HelpScreen
 from tui.shell.overlays import ConfirmScreen
 from tui.shell.screen import ModeScreen
@@ -50,7 +50,7 @@ async def test_quorum_loss_needs_confirmation(keys: list[str], asked: list[str])
         await pilot.press(*keys)
         await painted(pilot)
         assert isinstance(app.screen, ModeScreen)
-        assert session.asked == asked
+        assert session.submitted == asked
 
 
 async def test_wipe_requires_typing_the_node_name() -> None:
@@ -60,20 +60,20 @@ async def test_wipe_requires_typing_the_node_name() -> None:
         assert isinstance(app.focused, Input)
         await pilot.press(*"n4", "enter")
         await pilot.pause()
-        assert session.asked == []
+        assert session.submitted == []
         assert app.screen.query_one("#go", Button).disabled
         await pilot.press("backspace", "3")
         await pilot.pause()
         assert not app.screen.query_one("#go", Button).disabled
         await pilot.press("enter")
         await painted(pilot)
-        assert session.asked == ["wipe n3"]
+        assert session.submitted == ["wipe n3"]
 
 
 async def test_screen_keeps_updating_below_a_dialog() -> None:
     async with dashboard(ui_state(marked=("n1", "n2", "n3"))) as (app, session, pilot):
         await pilot.press("x")
-        session.tell(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
+        session.emit(e.FaultBegan(ZERO, 1, "isolate", "isolate n5", "isolate n5", ("n5",), 0, "you"))
         await painted(pilot)
         below = app.screen_stack[-2]
         assert "faults 1" in "\n".join(below.query_one("#nodes", RowPane).text_rows())
@@ -115,7 +115,7 @@ async def test_help_search_finds_an_action_and_enter_runs_it() -> None:
         assert "▸x " in text_of(app, "overlay")
         await pilot.press("enter")
         await painted(pilot)
-        assert session.asked == ["crash n1"]
+        assert session.submitted == ["crash n1"]
         assert isinstance(app.screen, ModeScreen)
 
 
@@ -126,7 +126,7 @@ async def test_keys_typed_right_after_question_mark_go_to_the_help_search() -> N
             app.post_message(events.Key("question_mark" if character == "?" else character, character))
         await painted(pilot)
         assert "search xkill" in text_of(app, "overlay")
-        assert session.asked == []
+        assert session.submitted == []
 
 
 @pytest.mark.parametrize("size", exhaustive_except([(80, 24), (120, 36), (200, 50)], [(80, 24), (120, 36)]))
@@ -162,13 +162,13 @@ async def test_help_keeps_the_selection_in_view_and_treats_letters_as_search_tex
         await pilot.press("enter", "escape")
         await painted(pilot)
         assert isinstance(app.screen, ModeScreen)
-        assert session.asked == []
+        assert session.submitted == []
 
 
 async def test_first_run_hint_is_shown_until_the_first_command(tmp_path: Path) -> None:
     hint = "New here? p then enter partitions the network. ? shows all keys."
     for seen in (True, False):
-        config = merged_config({}, {}, None, tmp_path)
+        config = load_config({}, {}, None, tmp_path)
         session = FakeSession()
         app = FaultlineApp(
             session,
@@ -181,7 +181,7 @@ async def test_first_run_hint_is_shown_until_the_first_command(tmp_path: Path) -
             assert (hint in text_of(app, "status")) == seen
             await pilot.press("i")
             await painted(pilot)
-            assert session.asked == ["isolate n1"]
+            assert session.submitted == ["isolate n1"]
             assert hint not in text_of(app, "status")
 
 
@@ -193,9 +193,9 @@ async def test_palette_runs_the_same_action_as_the_key() -> None:
         while not app.screen.query_one(CommandList).option_count:
             await pilot.pause()
         await pilot.press("enter")
-        while not session.asked:
+        while not session.submitted:
             await pilot.pause()
-        assert session.asked == ["isolate n1"]
+        assert session.submitted == ["isolate n1"]
 
 
 @pytest.mark.parametrize(
@@ -209,4 +209,4 @@ async def test_inspector_forwards_action_keys(keys: str | list[str], asked: list
         await pilot.press(*keys)
         await painted(pilot)
         assert isinstance(app.screen, ModeScreen)
-        assert session.asked == asked
+        assert session.submitted == asked

@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from tests.tui.virtual_time import VirtualTime
-from tui.shell.frame_clock import FPS, FPS_COUNTING, FPS_HAND, FPS_UNFOCUSED, KEY_ANSWER_WINDOW_S, FrameClock
+from tui.shell.frame_clock import FPS, FPS_COUNTING, FPS_INPUT, FPS_UNFOCUSED, KEY_ANSWER_WINDOW_S, FrameClock
 
 
 @pytest.fixture
@@ -88,9 +88,9 @@ def test_key_press_is_painted_before_the_next_telemetry_frame(time: VirtualTime)
     time.run_s(0.001)
     frames.request()
     frames.request(by_hand=True)
-    time.run_s(1 / FPS_HAND + 0.001)
+    time.run_s(1 / FPS_INPUT + 0.001)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
     time.run_s(1)
     assert len(painted) == 2, "the slot that was waited for is not painted a second time"
 
@@ -101,10 +101,10 @@ def test_result_of_a_key_press_is_painted_early(time: VirtualTime) -> None:
     frames.request(by_hand=True)
     time.run_s(0.001)
     frames.request()
-    frames.answer()
-    time.run_s(1 / FPS_HAND + 0.001)
+    frames.request_for_response()
+    time.run_s(1 / FPS_INPUT + 0.001)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
 
 
 def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> None:
@@ -113,7 +113,7 @@ def test_event_without_a_key_press_uses_the_normal_rate(time: VirtualTime) -> No
     frames.request(by_hand=True)
     time.run_s(KEY_ANSWER_WINDOW_S + 0.001)
     for _ in range(1000):
-        frames.answer()
+        frames.request_for_response()
         time.run_s(0.001)
     assert FPS - 1 <= len(painted) - 1 <= FPS + 1
 
@@ -123,11 +123,11 @@ def test_urgent_event_is_painted_at_the_input_rate(time: VirtualTime) -> None:
     frames = clock(time, painted)
     frames.request()
     time.run_s(0.001)
-    frames.answer()
-    frames.answer(news=True)
+    frames.request_for_response()
+    frames.request_for_response(news=True)
     time.run_s(1)
     assert len(painted) == 2
-    assert painted[1] - painted[0] <= 1 / FPS_HAND + 0.002
+    assert painted[1] - painted[0] <= 1 / FPS_INPUT + 0.002
 
 
 def test_a_stopped_clock_paints_no_more(time: VirtualTime) -> None:

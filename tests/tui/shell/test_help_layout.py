@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.builders import MODES
-from tests.tui.reading import line_with, lines, whole
+from tests.tui.reading import joined_text, line_with, lines
 from tui.modes.lab.panes.faults.fault_list import KINDS
 from tui.modes.lab.panes.gossip.wave import CELLS
 from tui.shell import help_layout as help_pane
@@ -52,7 +52,7 @@ def test_help_fits_without_truncation(screen: str, width: int, ascii: bool) -> N
 
 
 def test_every_key_is_listed_with_its_full_description_under_its_topic() -> None:
-    text = " ".join(whole(page(UiState(), 72)).replace("▸", "").split())
+    text = " ".join(joined_text(page(UiState(), 72)).replace("▸", "").split())
     for entry in help_entries(MODES, UiState()):
         assert text.index(entry.topic.upper()) < text.index(f"{entry.keys} {entry.label} {entry.text}")
 
@@ -87,24 +87,24 @@ def test_legend_belongs_to_the_current_screen() -> None:
     assert line_with(legend_rows(raft, "", 72), "commit index").startswith("┃")
     assert line_with(legend_rows(run, "", 72), "ledger").startswith("┃")
     assert line_with(legend_rows(replace(run, ascii=True), "", 72), "ledger").startswith("|")
-    assert "commit index" not in whole(legend_rows(run, "", 72))
+    assert "commit index" not in joined_text(legend_rows(run, "", 72))
 
 
 def test_wide_help_shows_the_legend_beside_the_keys() -> None:
     assert "LEGEND" in lines(page(UiState(), 111))[0]
-    assert "LEGEND" not in whole(page(UiState(), 72))
+    assert "LEGEND" not in joined_text(page(UiState(), 72))
 
 
 @pytest.mark.parametrize("width", [72, 111])
 def test_search_also_finds_symbols(width: int) -> None:
-    text = whole(page(UiState(), width, "stale"))
+    text = joined_text(page(UiState(), width, "stale"))
     assert SHAPES["stale"][0] in text
     assert SHAPES["candidate"][0] not in text
 
 
 @pytest.mark.parametrize("width", [72, 111])
 def test_search_that_finds_only_a_symbol_is_not_reported_as_a_miss(width: int) -> None:
-    text = whole(page(UiState(), width, "▲"))
+    text = joined_text(page(UiState(), width, "▲"))
     assert "candidate" in text
     assert "No key matches" not in text
-    assert "No key matches" in whole(page(UiState(), width, "qyx"))
+    assert "No key matches" in joined_text(page(UiState(), width, "qyx"))

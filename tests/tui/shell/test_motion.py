@@ -17,7 +17,7 @@ from tests.tui.running_app import painted
 from tests.tui.sample_raft_gossip import fifty
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
-from tui.shell.config import merged_config
+from tui.shell.config import load_config
 from tui.shell.motion import Motion, ReducedMotion
 from tui.state import UiState
 
@@ -67,14 +67,14 @@ def test_freeze_is_shown_immediately() -> None:
 
 async def test_throttled_update_is_eventually_shown(tmp_path: Path) -> None:
     session = FakeSession()
-    config = merged_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
+    config = load_config({}, {"FAULTLINE_MOTION": "reduced"}, None, None)
     app = FaultlineApp(
         session, views.healthy(), UiState(), staging=DashboardOptions([IncidentsMode(tmp_path)], config=config)
     )
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         for number in range(1, 6):
-            session.tell(
+            session.emit(
                 e.RumourLearned("n1", views.NOW + number * MS, f"word-{number}", "n1", number, "n1", f"word {number}")
             )
             await pilot.press("down")

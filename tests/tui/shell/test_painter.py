@@ -44,7 +44,7 @@ async def test_a_frame_does_not_stop_a_recording_at_its_end_but_its_keys_do() ->
         app.paint()
         assert playback.playing
         assert app.context.controller(LabMode).playback is not None
-        app.context.controller(LabMode).playback.rest_at_end()
+        app.context.controller(LabMode).playback.pause_at_end()
         assert not playback.playing
 
 

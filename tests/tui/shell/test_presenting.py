@@ -31,7 +31,7 @@ async def test_presentation_mode_shows_one_pane_framed_narration_and_recent_keys
         assert "n3 is the leader in term 8" in sentence[1]
         await pilot.press("down", "i", "H")
         await painted(pilot)
-        assert session.asked == ["isolate n2", "heal"]
+        assert session.submitted == ["isolate n2", "heal"]
         assert text_of(app, "status").split() == ["keys", "↓", "Down", "i", "Isolate", "H", "Heal", "all"]
         await pilot.press("up", "B")
         await painted(pilot)

@@ -11,7 +11,7 @@ from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
 from tests.tui.stand_ins import PANES
 from tui.shell.painter import Painter
-from tui.shell.privacy import public_text
+from tui.shell.privacy import redact_paths
 from tui.state import UiState
 from tui.widgets.drawing.spans import SECOND_US
 
@@ -34,7 +34,7 @@ def shown(ui: UiState) -> str:
         MODES,
     )
     rows = [row for pane in (*PANES, "title", "inspector") for row in painter.rows(pane, VIEW, ui, 200, 60)]
-    assert painter.complaints == {}
+    assert painter.tracebacks == {}
     return "\n".join("".join(text for text, _ in row) for row in rows)
 
 
@@ -61,4 +61,4 @@ def test_presentation_mode_hides_user_pid_and_seed() -> None:
     ],
 )
 def test_paths_are_reduced_to_file_names(said: str, heard: str) -> None:
-    assert public_text(said) == heard
+    assert redact_paths(said) == heard

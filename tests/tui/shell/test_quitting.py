@@ -43,15 +43,15 @@ async def test_escape_cancels_quitting() -> None:
         await pilot.press("q", "escape")
         await painted(pilot)
         assert isinstance(app.screen, ModeScreen)
-        assert (app._exit, session.asked) == (False, [])
+        assert (app._exit, session.submitted) == (False, [])
 
 
 async def test_k_quits_only_after_the_lab_confirms_keep() -> None:
     async with dashboard() as (app, session, pilot):
         await pilot.press("q", "k")
         await painted(pilot)
-        assert (session.asked, app._exit) == (["keep"], False)
-        session.tell(e.LabKept(ZERO))
+        assert (session.submitted, app._exit) == (["keep"], False)
+        session.emit(e.LabKept(ZERO))
         await painted(pilot)
         assert app._exit
 
@@ -70,7 +70,7 @@ async def test_quit_does_not_ask_if_nothing_would_stop(ui: UiState, event: e.Eve
     session = FakeSession(observer=ui.observer)
     async with dashboard(ui, session=session) as (app, _, pilot):
         if event is not None:
-            session.tell(event)
+            session.emit(event)
             await painted(pilot)
         await pilot.press("q")
         await pilot.pause()
@@ -79,7 +79,7 @@ async def test_quit_does_not_ask_if_nothing_would_stop(ui: UiState, event: e.Eve
 
 async def test_another_observer_does_not_keep_a_lab() -> None:
     async with dashboard() as (app, session, pilot):
-        session.tell(e.SeatChanged(ZERO, "eve", joined=True, observer=True))
+        session.emit(e.SeatChanged(ZERO, "eve", joined=True, observer=True))
         await painted(pilot)
         await pilot.press("q")
         await painted(pilot)
@@ -107,7 +107,7 @@ async def test_w_waits_for_the_verdict_of_the_run() -> None:
         assert "The broken run of seed-bootstrap will stop without a verdict." in question(app)
         await pilot.press("escape")
         app.context.controller(IncidentsMode).publish(
-            replace(going, expected_s={"broken": going.runs["broken"].worked_s + 6})
+            replace(going, expected_s={"broken": going.runs["broken"].workload_elapsed_s + 6})
         )
         await pilot.press("q")
         await painted(pilot)

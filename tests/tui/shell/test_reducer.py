@@ -50,8 +50,8 @@ def test_pane_focus_wraps_in_both_directions() -> None:
 
 def test_toggling_twice_restores_the_state() -> None:
     switches = (
-        (r.SwitchTurned("zoom"), 2),
-        (r.SwitchTurned("armed"), 2),
+        (r.FlagToggled("zoom"), 2),
+        (r.FlagToggled("armed"), 2),
         (OptionCycled("order"), len(ORDERS)),
         (OptionCycled("layout"), len(LAYOUTS)),
     )
@@ -86,9 +86,9 @@ def test_a_filter_works_while_it_is_typed() -> None:
 def test_history_is_deduplicated_and_bounded() -> None:
     ui = UiState()
     for number in range(HISTORY_MAX + 5):
-        ui = r.reduce(ui, r.CommandGiven(f"pause n1 {number + 1}s"))
+        ui = r.reduce(ui, r.CommandEntered(f"pause n1 {number + 1}s"))
     assert len(ui.past) == HISTORY_MAX
-    ui = r.reduce(ui, r.CommandGiven(ui.past[3]))
+    ui = r.reduce(ui, r.CommandEntered(ui.past[3]))
     assert len(set(ui.past)) == len(ui.past) == HISTORY_MAX
     assert ui.past[-1] == "pause n1 9s"
 

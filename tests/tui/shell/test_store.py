@@ -2,9 +2,9 @@ from __future__ import annotations
 
 from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from tests.tui.builders import running_context, ui_state
-from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, mock_up
+from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, split_brain
 from tui.modes.lab.reducer import CursorMoved, undo_text
 from tui.modes.lab.state import LabState
 from tui.shell.store import UNANSWERED_COMMANDS_MAX, Store
@@ -38,7 +38,7 @@ def test_no_op_does_not_notify_listeners() -> None:
 
 def test_response_is_matched_by_client_and_request() -> None:
     known = store()
-    known.asked(7, "isolate n1")
+    known.track_command(7, "isolate n1")
     mine = e.CommandDone(ZERO, "me", 7, "isolate n1", True, "#4 isolate n1")
     assert (
         known.feed(
@@ -53,7 +53,7 @@ def test_response_is_matched_by_client_and_request() -> None:
 
 def test_rejection_stays_in_the_status_row() -> None:
     known = store()
-    known.asked(1, "restart n1")
+    known.track_command(1, "restart n1")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "restart n1", False, "n1 is running"),))
     assert not answer.ok
     assert known.ui.last.text == "restart n1: n1 is running"
@@ -62,7 +62,7 @@ def test_rejection_stays_in_the_status_row() -> None:
 
 def test_read_result_stays_in_the_status_row() -> None:
     known = store()
-    known.asked(1, "get colour lease")
+    known.track_command(1, "get colour lease")
     (answer,) = known.feed((e.CommandDone(ZERO, "me", 1, "get colour lease", True, "colour = blue (n1, revision 7)"),))
     assert answer.asked
     assert known.ui.last.text == answer.line == "get colour lease: colour = blue (n1, revision 7)"
@@ -72,7 +72,7 @@ def test_read_result_stays_in_the_status_row() -> None:
 def test_pending_commands_are_bounded() -> None:
     known = store()
     for request in range(UNANSWERED_COMMANDS_MAX + 1):
-        known.asked(request, "heal")
+        known.track_command(request, "heal")
     assert known.feed((e.CommandDone(ZERO, "me", 0, "heal", True, ""),)) == []
     assert len(known.feed((e.CommandDone(ZERO, "me", UNANSWERED_COMMANDS_MAX, "heal", True, ""),))) == 1
 
@@ -100,7 +100,7 @@ def test_cursor_and_marks_are_on_nodes_that_exist() -> None:
 
 
 def test_roster_determines_process_state() -> None:
-    roster = roster_of(mock_up())
+    roster = build_roster(split_brain())
     assert roster.down == ("n12",)
     assert roster.paused == ("n11",)
     assert roster.leader == "n3"
@@ -111,9 +111,9 @@ def test_roster_determines_process_state() -> None:
 
 def test_dead_node_is_not_the_leader() -> None:
     known = store()
-    assert roster_of(known.view).leader == "n3"
+    assert build_roster(known.view).leader == "n3"
     known.feed((e.ProcessChanged(known.view.now_us, "n3", "down", 0, 1, "SIGKILL (crash #1)"),))
-    assert roster_of(known.view).leader is None
+    assert build_roster(known.view).leader is None
 
 
 def test_partition_by_another_client_is_shown_but_not_undoable() -> None:

@@ -11,13 +11,13 @@ from tests.tui.running_app import painted
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.incidents.mode import IncidentsMode
-from tui.shell.config import merged_config
+from tui.shell.config import load_config
 from tui.shell.theme_picker import ThemesScreen
 from tui.state import UiState
 
 
 async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) -> None:
-    config = merged_config({}, {}, None, tmp_path)
+    config = load_config({}, {}, None, tmp_path)
     app = FaultlineApp(
         FakeSession(),
         healthy(),
@@ -37,7 +37,7 @@ async def test_theme_follows_the_background_until_one_is_chosen(tmp_path: Path) 
         assert app.theme == chosen
         await pilot.press("T", "home", "enter")
         assert app.theme == "paper"
-    assert merged_config({}, {}, None, tmp_path).of("theme") == "auto"
+    assert load_config({}, {}, None, tmp_path).of("theme") == "auto"
 
 
 async def test_explicit_theme_ignores_the_background() -> None:

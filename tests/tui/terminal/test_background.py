@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from textual.events import Key
 
-from tui.terminal.background import GroundParser, is_light
+from tui.terminal.background import BackgroundReplyParser, is_light
 
 WHITE = "\x1b]11;rgb:ffff/ffff/ffff\x1b\\"
 
@@ -13,7 +13,7 @@ WHITE = "\x1b]11;rgb:ffff/ffff/ffff\x1b\\"
 def heard(*pieces: str) -> tuple[list[bool], str]:
     """Return the reported backgrounds and the parsed keys."""
     told = list[bool]()
-    parser = GroundParser(told.append)
+    parser = BackgroundReplyParser(told.append)
     return told, "".join(event.key for piece in pieces for event in parser.feed(piece) if isinstance(event, Key))
 
 

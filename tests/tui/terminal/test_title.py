@@ -7,14 +7,14 @@ from msgspec.structs import replace
 
 from scenarios.watch.run_view import AskedFault
 from tests.tui.builders import running_context, ui_state
-from tests.tui.drill_views import StandingDrill
+from tests.tui.drill_views import FakeDrill
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.view import NO_DRILL
 from tui.shell.controller import Context
 from tui.state import StatusText
-from tui.terminal.title import GIVE_BACK, KEEP, TerminalTitle
+from tui.terminal.title import POP_TITLE, PUSH_TITLE, TerminalTitle
 
 GOING = replace(incidents_at(1.6), going=("broken",))
 ASKS = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1"),))})
@@ -27,7 +27,7 @@ RUN = ui_state(screen="run", slug="stale-lock-holder")
         (running_context(healthy(), ui_state()), "faultline: leader n3"),
         (running_context(replace(healthy(), frozen=True), ui_state()), "faultline: frozen"),
         (running_context(healthy(), ui_state(presenting=True)), "faultline"),
-        (running_context(healthy(), ui_state(screen="desk"), DrillMode(StandingDrill(NO_DRILL))), "faultline drill"),
+        (running_context(healthy(), ui_state(screen="desk"), DrillMode(FakeDrill(NO_DRILL))), "faultline drill"),
         (running_context(healthy(), ui_state(), incidents=GOING), "faultline: 02 running"),
         (running_context(healthy(), ui_state(), incidents=ASKS), "faultline: 02 waiting for input"),
         (running_context(healthy(), RUN, incidents=incidents_at()), "faultline: 02 FAIL 10, PASS"),
@@ -51,4 +51,4 @@ def test_title_is_written_on_change_and_restored() -> None:
     store.note(presenting=True)
     title.give_back()
     store.note(presenting=False)
-    assert written == [KEEP, "\x1b]2;faultline: leader n3\x07", "\x1b]2;faultline\x07", GIVE_BACK]
+    assert written == [PUSH_TITLE, "\x1b]2;faultline: leader n3\x07", "\x1b]2;faultline\x07", POP_TITLE]

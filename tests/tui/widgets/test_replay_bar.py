@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from cluster.telemetry.chapters import Chapter, Hits, LeaderSpan, Outline, Position
+from cluster.telemetry.chapters import Chapter, LeaderSpan, Outline, Position, SearchMatches
 from tests.tui.reading import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of
-from tui.widgets.replay_bar import chapter_rows, line_rows
+from tui.widgets.replay_bar import chapter_rows, timeline_rows
 
 PAUSED = UiState(mode="REPLAY", paused=True)
 CHAPTERS = (
@@ -30,17 +30,17 @@ def at(
 def line(position: Position, ui: UiState = PAUSED, cells: int = 51) -> str:
     """Return the timeline without the speed and the times."""
     times = " 0:00.0 / 0:50.0 "
-    (row,) = lines(line_rows(position, ui, cells + len(" ‖ 1× ") + len(times)))
+    (row,) = lines(timeline_rows(position, ui, cells + len(" ‖ 1× ") + len(times)))
     return row[len(" ‖ 1× ") :][:cells]
 
 
 def test_timeline_shows_leader_terms_and_chapters() -> None:
     assert line(at(30)) == "▒▒1━━━━━━━━━━━━━━━━━┼▒2━━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌╌╌╌╌╌╌"
-    assert style_of(line_rows(at(30), PAUSED, 80), "✖") == "bad"
+    assert style_of(timeline_rows(at(30), PAUSED, 80), "✖") == "bad"
 
 
 def test_timeline_has_an_ascii_form() -> None:
-    shown = lines(line_rows(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
+    shown = lines(timeline_rows(at(30), UiState(mode="REPLAY", paused=True, ascii=True), 74))
     assert shown == [" = 1x %%1=================+%2=======O---------x---------- 0:30.0 / 0:50.0"]
 
 
@@ -48,7 +48,7 @@ def test_the_knob_goes_from_end_to_end() -> None:
     knobs = [line(at(seconds)).index("●") for seconds in (0, 25, 50)]
     assert knobs == [0, 25, 50]
     empty = Position(0, 0, 1, Outline(CHAPTERS[:1]))
-    assert "●" in lines(line_rows(empty, PAUSED, 60))[0], "an empty recording has a line, too"
+    assert "●" in lines(timeline_rows(empty, PAUSED, 60))[0], "an empty recording has a line, too"
 
 
 def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
@@ -60,7 +60,7 @@ def test_a_moment_without_a_leader_is_never_rounded_away() -> None:
 
 @pytest.mark.parametrize("width", [60, 80, 200])
 def test_timeline_fills_the_width(width: int) -> None:
-    assert [width_of(row) for row in line_rows(at(30), PAUSED, width)] == [width]
+    assert [width_of(row) for row in timeline_rows(at(30), PAUSED, width)] == [width]
 
 
 def test_chapter_row_shows_the_current_and_next_chapter() -> None:
@@ -86,7 +86,7 @@ def test_recording_without_faults_is_labelled() -> None:
 
 def test_timeline_shows_search_matches() -> None:
     """Matches replace chapter marks and also show at leader changes. Violations stay visible."""
-    hits = Hits((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, whole=True)
+    hits = SearchMatches((10 * SECOND, 22 * SECOND, 45 * SECOND), 7, whole=True)
     assert line(replace(at(30), hits=hits)) == "▒▒1━━━━━━━┼━━━━━━━━━▒▒┼2━━━━━━●╌╌╌╌╌╌╌╌╌✖╌╌╌╌┼╌╌╌╌╌"
 
 
@@ -94,12 +94,12 @@ def test_timeline_shows_search_matches() -> None:
     ("hits", "said"),
     [
         (None, "vote  "),
-        (Hits(), "vote  "),
-        (Hits((1,), 3), "vote, 3 matches so far  "),
-        (Hits((1,), 1, whole=True), "vote, 1 match  "),
-        (Hits(whole=True), "vote, no matches  "),
+        (SearchMatches(), "vote  "),
+        (SearchMatches((1,), 3), "vote, 3 matches so far  "),
+        (SearchMatches((1,), 1, whole=True), "vote, 1 match  "),
+        (SearchMatches(whole=True), "vote, no matches  "),
     ],
 )
-def test_filter_match_count_is_shown(hits: Hits | None, said: str) -> None:
+def test_filter_match_count_is_shown(hits: SearchMatches | None, said: str) -> None:
     ui = UiState(mode="REPLAY", paused=True, filter="vote")
     assert f"filter {said}n1 is killed" in lines(chapter_rows(replace(at(25, 2), hits=hits), ui, 120))[0]

@@ -22,7 +22,7 @@ ALL_THEMES = [*(BUILTIN_THEMES | {theme.name: theme for theme in THEMES}).values
 VIEWS: dict[str, ClusterView] = {
     "fresh": sample.fresh(),
     "healthy": sample.healthy(),
-    "mock-up": sample.mock_up(),
+    "mock-up": sample.split_brain(),
     "no leader": sample.no_leader(),
     "fifty split": sample.fifty(split=True),
     "wave": sample.stopped_wave(),

@@ -27,14 +27,14 @@ class _BlameReply(msgspec.Struct):
     refused: str = ""
 
 
-class Blame:
+class BlameWorker:
     """Starts and cancels the `blame` worker process."""
 
     def __init__(self) -> None:
         self._process: asyncio.subprocess.Process | None = None
         self._is_searching = self._ended = False
 
-    async def answered(self, setup: Setup) -> Answer | None:
+    async def run(self, setup: Setup) -> Answer | None:
         """Run `blame` and return its answer, or None if canceled. Raise `UsageError` if there is nothing to blame."""
         self._is_searching = True
         self._ended = False
@@ -66,7 +66,7 @@ class Blame:
             raise UsageError(reply.refused)
         return reply.answer
 
-    def end(self) -> bool:
+    def cancel(self) -> bool:
         """Cancel the search. Return whether one was running."""
         if self._is_searching and not self._ended:
             self._ended = True

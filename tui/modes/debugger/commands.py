@@ -46,7 +46,7 @@ _WORDS_AFTER_VERB = {
 }
 
 
-def offers(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tuple[str, ...]:
+def completions(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tuple[str, ...]:
     """Return the completions of `text`, including the lab's fault commands."""
     verb, space, rest = text.partition(" ")
     begun = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
@@ -56,7 +56,7 @@ def offers(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tup
     return tuple(f"{verb} {word}" for word in _WORDS_AFTER_VERB.get(name, ()) if word.lower().startswith(rest.lower()))
 
 
-def patterns(text: str) -> tuple[str, ...]:
+def complete_pattern(text: str) -> tuple[str, ...]:
     """Return the search patterns that start with `text`."""
     return tuple(word for word in _PATTERNS if word.lower().startswith(text.lower()))
 
@@ -67,7 +67,7 @@ def _verbs(living: bool) -> tuple[str, ...]:
     return tuple(word for word in USAGES if word not in left_out)
 
 
-def explained(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
+def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = lines.command_name(text)
     if not verb:
@@ -82,7 +82,7 @@ def explained(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
 
 def _error_in_line(text: str) -> tuple[PreviewLine, ...]:
     try:
-        lines.read(text)
+        lines.parse_command(text)
     except UsageError as error:
         return (PreviewLine(str(error), "warning"),)
     return ()

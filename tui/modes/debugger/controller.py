@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
-from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_broken_law
+from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
 from cluster.causes.lines import command_name
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import text_of_message
 from tui.modes.debugger.panes import related, selection, shown_nodes
-from tui.modes.debugger.panes.aligned import sides
+from tui.modes.debugger.panes.aligned import compared_branches
 from tui.modes.debugger.panes.diagram import row_at
-from tui.modes.debugger.panes.reasons import without_causes
-from tui.modes.debugger.search import SearchKeys
+from tui.modes.debugger.panes.reasons import explain_missing_causes
+from tui.modes.debugger.search import SearchController
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.modes.lab.controller import LabController
@@ -38,10 +38,10 @@ if TYPE_CHECKING:
     from tui.modes.debugger.timeline_tab import TimelineTab
 
 DIAGRAM, MESSAGE, WHY = 1, 2, 3  # pane numbers
-ASKING = "run a debugger command"  # name of the background task
+COMMAND_TASK = "run a debugger command"  # name of the background task
 
 
-class Place(Protocol):
+class CommandDestination(Protocol):
     """The position to select after a command."""
 
     @property
@@ -60,9 +60,9 @@ class DebuggedRun(Protocol):
     began: int  # initially selected step
 
     async def play(self) -> None: ...
-    async def ask(self, line: str, step: int) -> Place | None: ...
-    def end(self) -> bool: ...
-    def forget(self) -> None: ...
+    async def ask(self, line: str, step: int) -> CommandDestination | None: ...
+    def cancel_command(self) -> bool: ...
+    def clear_output(self) -> None: ...
 
 
 class DebuggerController(Controller):
@@ -74,14 +74,14 @@ class DebuggerController(Controller):
         dashboard = context.dashboard
         self._attached: DebuggedRun | None = None
         self._timeline: TimelineTab | None = None
-        self._search = SearchKeys(store, self)
+        self._search = SearchController(store, self)
         self._line = CommandLine(
             store,
             dashboard,
             "debug:",
             label=lambda: ":",
-            offers=lambda text: commands.offers(text, self._view.future.nodes, living=self._view.living),
-            explained=lambda text: commands.explained(text, living=self._view.living),
+            offers=lambda text: commands.completions(text, self._view.future.nodes, living=self._view.living),
+            explained=lambda text: commands.usage_hints(text, living=self._view.living),
             give=lambda line: self.ask(line, read=True),
         )
         self.prompts = {"debug:": self._line.answer, "find:": self._search.answer}
@@ -94,8 +94,8 @@ class DebuggerController(Controller):
             "to-cause": self._to_cause,
             "to-effect": self._to_effect,
             "why-this": self._ask_why,
-            "next-hit": partial(self._search.to_hit, 1),
-            "last-hit": partial(self._search.to_hit, -1),
+            "next-hit": partial(self._search.jump_to_match, 1),
+            "last-hit": partial(self._search.jump_to_match, -1),
             "search-run": self._search.open,
             "columns-by-side": self._order_by_side,
             "columns-of-voters": self._show_voters,
@@ -177,7 +177,7 @@ class DebuggerController(Controller):
 
     def before_key(self) -> None:
         """Clear the notice of the previous key and cancel any pending search."""
-        self._search.end_wait()
+        self._search.cancel_queued_jumps()
         self.show_notice("")
 
     def show_notice(self, text: str) -> None:
@@ -186,7 +186,7 @@ class DebuggerController(Controller):
 
     def _on_view_changed(self, view: DebugView) -> None:
         self._store.publish(view)
-        self._search.go_on()
+        self._search.run_queued_jumps()
 
     # ---- selection ----------------------------------------------------------------------------------------------
 
@@ -196,15 +196,15 @@ class DebuggerController(Controller):
 
     @property
     def _state(self) -> DebuggerState:
-        return selection.moment(self._store.ui)
+        return selection.debugger_state(self._store.ui)
 
     @property
     def _rows(self) -> tuple[DiagramRow, ...]:
-        return selection.rows_of(self._view, self._store.ui)
+        return selection.visible_rows(self._view, self._store.ui)
 
     def _select(self, **fields: object) -> None:
         """Change the selection, and reset the search position and the notice."""
-        self._search.end_wait()
+        self._search.cancel_queued_jumps()
         self._store.act(
             r.StateChanged(
                 replace(self._state, **{"reason": self._kept_reason, "hit": 0, "step": 0, "notice": "", **fields})
@@ -218,7 +218,7 @@ class DebuggerController(Controller):
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
         """Select a step that has already run."""
-        there = selection.moment_at_step(self._view.future, self._state, step, message)
+        there = selection.select_step(self._view.future, self._state, step, message)
         self._store.act(r.StateChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
@@ -226,13 +226,13 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         if self._dashboard.pane() == "reasons":
-            if count := len(related.listed(view, ui)) or len(view.answer):
+            if count := len(related.why_entries(view, ui)) or len(view.answer):
                 self._store.act(
                     r.StateChanged(replace(self._state, reason=min(max(0, self._state.reason + by), count - 1)))
                 )
                 return
             self._focus_pane(DIAGRAM)
-        self._select(row=min(max(0, selection.place(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
+        self._select(row=min(max(0, selection.selected_index(view, ui) + by), max(0, len(self._rows) - 1)), message=0)
 
     def point(self, line: int, height: int) -> None:
         """Select the row at screen line `line` of a diagram that is `height` lines high."""
@@ -245,24 +245,22 @@ class DebuggerController(Controller):
 
     def back(self) -> bool:
         """Handle escape: cancel the running command or close the innermost view. Return whether the key was used."""
-        if self._run.end():
+        if self._run.cancel_command():
             self.show_notice("canceled before a result was found")
         elif self._store.ui.zoom:
-            self._store.act(r.SwitchTurned("zoom"))
+            self._store.act(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM)
         elif self._view.asked:
-            self._run.forget()
+            self._run.clear_output()
             self._focus_pane(DIAGRAM)
         elif self._store.ui.pane != DIAGRAM:
             self._focus_pane(DIAGRAM)
-        elif sides(self._view, self._store.ui) is not None:
+        elif compared_branches(self._view, self._store.ui) is not None:
             self._compare()
         elif (fold := self._enclosing_fold()) is not None:
             opened = tuple(step for step in self._state.opened if step != fold)
             self._store.act(
-                r.StateChanged(
-                    selection.moment_at_step(self._view.future, replace(self._state, opened=opened), fold, -1)
-                )
+                r.StateChanged(selection.select_step(self._view.future, replace(self._state, opened=opened), fold, -1))
             )
         elif self._store.ui.filter:
             self._store.act(r.FilterChanged(""))
@@ -287,7 +285,7 @@ class DebuggerController(Controller):
         if 0 <= at < len(row.messages):
             self._select(message=row.messages[at])
             return
-        place = selection.place(view, ui) + by
+        place = selection.selected_index(view, ui) + by
         if 0 <= place < len(self._rows):
             other = self._rows[place].messages
             self._select(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
@@ -298,7 +296,7 @@ class DebuggerController(Controller):
         row = selection.row(view, ui)
         reads = self._dashboard.pane() == "reasons"
         if reads and (view.asked or row is None or row.kind != FOLD):
-            if reasons := related.listed(view, ui):
+            if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM)
                 self.go(reason.step, reason.message)
@@ -306,10 +304,10 @@ class DebuggerController(Controller):
             self._select(opened=(*self._state.opened, row.step), message=0)
         elif not ui.zoom:
             self._focus_pane(MESSAGE)
-            self._store.act(r.SwitchTurned("zoom"))
+            self._store.act(r.FlagToggled("zoom"))
 
     def _order_by_side(self) -> None:
-        if shown_nodes.cuts(self._view.future):
+        if shown_nodes.partitions(self._view.future):
             self._store.act(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
             self.show_notice("this run has no partition to sort the nodes by")
@@ -343,7 +341,7 @@ class DebuggerController(Controller):
         view = self._view
         ui = self._store.ui
         row = selection.row(self._view, self._store.ui)
-        places = related.effects(view, ui) - {selection.place(view, ui)}
+        places = related.effects(view, ui) - {selection.selected_index(view, ui)}
         if places:
             self._select(row=min(places), message=0)
         elif row is not None and row.kind == FOLD:
@@ -359,15 +357,15 @@ class DebuggerController(Controller):
         row = selection.row(self._view, self._store.ui)
         if self._view.asked and self._dashboard.pane() != "reasons":
             pass
-        elif row is not None and is_broken_law(row):
+        elif row is not None and is_violation_row(row):
             self.ask("why violation", read=True)
             return
         elif future.violation and selection.step(self._view, self._store.ui) >= future.steps:
             self.ask("why violation")
         else:
-            self._run.forget()
-            if not related.listed(self._view, self._store.ui):
-                self.show_notice(without_causes(self._view, self._store.ui))
+            self._run.clear_output()
+            if not related.why_entries(self._view, self._store.ui):
+                self.show_notice(explain_missing_causes(self._view, self._store.ui))
                 return
         self._focus_pane(WHY)
 
@@ -382,7 +380,7 @@ class DebuggerController(Controller):
         number = selection.message(self._view, self._store.ui)
         if command_name(line) in ("drop", "delay") and number and not rest.lstrip().startswith("m"):
             line = f"{verb} m{number} {rest}".strip()
-        self._dashboard.begin(self._run_command(line, read=read), ASKING)
+        self._dashboard.begin(self._run_command(line, read=read), COMMAND_TASK)
 
     async def _run_command(self, line: str, *, read: bool) -> None:
         before = self._view.now
@@ -407,7 +405,7 @@ class DebuggerController(Controller):
 
     def _toggle_freeze(self) -> None:
         """Resume the live cluster, or freeze it if it is running."""
-        if not self._run.end():
+        if not self._run.cancel_command():
             self.ask("continue")
 
     def _drop(self) -> None:
@@ -434,7 +432,7 @@ class DebuggerController(Controller):
         if self._state.compares:
             self.ask(f"compare {other.name}")
         else:
-            self._run.forget()
+            self._run.clear_output()
 
     def _undo(self) -> None:
         if self._view.future.parent or self._view.living:

@@ -15,19 +15,19 @@ from typing import Final
 from msgspec.structs import replace
 
 from cluster.causes import lines
-from cluster.causes.diagram import Diagram, DiagramRow, starts
-from cluster.causes.reader import Reader
+from cluster.causes.diagram import Diagram, DiagramRow, is_first_start
+from cluster.causes.reader import ReadOnlyDebugger
 from cluster.causes.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
 from cluster.session.recording import Recording
-from cluster.session.reported import ALL, run_of
-from cluster.telemetry.control import Caught, Turns
+from cluster.session.reported import END_OF_TIME_US, load_recorded_run
+from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
 from cluster.telemetry.turns import RECORD
 from cluster.telemetry.view import ClusterView
-from tui.modes.debugger.run import DebugRun, Destination, drawn
+from tui.modes.debugger.run import DebugRun, Destination, build_branch
 
 REDRAW_S = 0.5
 FIRST_DRAW_S = 0.05
@@ -46,8 +46,8 @@ def _reject_export(name: str, data: bytes) -> None:
     raise UsageError(f"cannot write {name} from the dashboard: export a recording with faultline debug")
 
 
-class _TraceReader(Reader[RecordedRun]):
-    def refusal(self, asked: lines.Asked) -> str:
+class _TraceReader(ReadOnlyDebugger[RecordedRun]):
+    def unsupported_reason(self, asked: lines.DebuggerCommand) -> str:
         if isinstance(asked, lines.Break | lines.Drop):
             return "breakpoints and dropped messages need faultline debug --live; here, f freezes and resumes the lab"
         return "this command needs a simulated run: faultline debug SEED"
@@ -68,10 +68,10 @@ class LabTimeline(DebugRun):
         self._lab = lab
         self._is_shown = is_shown
         self._send = send
-        self._merged_us = lab().heard_us
+        self._merged_us = lab().latest_event_us
         self._last_report_us: Micros | None = None
         self._reader = _TraceReader(_run_from(lab(), self._merged_us), _reject_export)
-        self._diagram = Diagram(self._reader.run.story)
+        self._diagram = Diagram(self._reader.run.trace)
         super().__init__(self._reader, "")
         self.view = replace(self.view, living=True)
 
@@ -88,8 +88,8 @@ class LabTimeline(DebugRun):
         """Return whether nodes have reported messages recently."""
         return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
 
-    def add_reports(self, reports: Turns | Caught) -> None:
-        if not isinstance(reports, Turns):
+    def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
+        if not isinstance(reports, TraceBatch):
             return
         missed = reports.missed
         if not self.has_messages:
@@ -101,12 +101,12 @@ class LabTimeline(DebugRun):
             self._merged_us = first.at_us
             # If tracing was already on, the nodes' initial state was missed: mark the gap.
             missed += not (isinstance(first, TurnReport) and first.input == RECORD)
-        self._reader.run.reports(reports.node, reports.body, missed)
-        self._last_report_us = self._lab().heard_us
+        self._reader.run.add_reports(reports.node, reports.body, missed)
+        self._last_report_us = self._lab().latest_event_us
 
     def add_events(self, events: Iterable[Event]) -> None:
         for event in events if self.has_messages else ():
-            self._reader.run.event(event)
+            self._reader.run.add_event(event)
 
     async def play(self) -> None:
         """Merge the reports until cancelled, and redraw while the timeline is shown."""
@@ -123,17 +123,17 @@ class LabTimeline(DebugRun):
         """Merge the reports received so far, and redraw if the timeline is shown."""
         async with self._debugger_lock:
             view = self._lab()
-            while self.has_messages and self._merged_us < view.heard_us - _LATE_US:
-                self._merged_us = min(self._merged_us + _SLICE_US, view.heard_us - _LATE_US)
+            while self.has_messages and self._merged_us < view.latest_event_us - _LATE_US:
+                self._merged_us = min(self._merged_us + _SLICE_US, view.latest_event_us - _LATE_US)
                 self._reader.run.settle(self._merged_us)
                 await asyncio.sleep(0)
             run = self._reader.run
             shown = self.view.future
             if view.closed:
-                run.settle(ALL)
+                run.settle(END_OF_TIME_US)
             if not self._is_shown():
                 return
-            if run.played != shown.steps or run.story is not shown.story:
+            if run.steps_available != shown.steps or run.trace is not shown.story:
                 self._update_view(**await asyncio.to_thread(self._draw_futures))
             if (state := self._describe_state()) != self.view.source:
                 self._update_view(source=state)
@@ -148,14 +148,14 @@ class LabTimeline(DebugRun):
 
     def _draw_futures(self) -> dict[str, object]:
         run = self._reader.run
-        if self._diagram.story is not run.story:  # the trace was restarted, or its older half was discarded
-            self._diagram = Diagram(run.story)
-        future = drawn(run, picture=self._diagram)
+        if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
+            self._diagram = Diagram(run.trace)
+        future = build_branch(run, picture=self._diagram)
         return {"futures": (replace(future, rows=_without_initial_starts(future.rows)),)}
 
     async def ask(self, line: str, step: int) -> Destination | None:
         """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
-        if isinstance(lines.read(line), lines.LabCommand | lines.Undo):
+        if isinstance(lines.parse_command(line), lines.LabCommand | lines.Undo):
             self._send(line)
             return None
         return await super().ask(line, step)
@@ -170,20 +170,22 @@ def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
     paused = {node for one in view.faults.values() if one.fault.kind == "pause" for node in one.fault.targets}
     for node in view.nodes.values():
         state = "up" if node.process == "paused" and view.frozen and node.node not in paused else node.process
-        run.event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE))
+        run.add_event(ProcessChanged(earlier_us, node.node, state, 0, 0, _BEFORE_TRACE))
     for active in view.faults.values():
-        run.event(replace(active.fault, at_us=earlier_us))
+        run.add_event(replace(active.fault, at_us=earlier_us))
     for check in view.lights.values():
-        run.event(replace(check, at_us=earlier_us))
+        run.add_event(replace(check, at_us=earlier_us))
     if view.group is not None:
-        run.event(view.group)
+        run.add_event(view.group)
     return run
 
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
     """Hide the process states that `_run_from` made up for running nodes, which would read as restarts."""
     initial = list(takewhile(lambda row: row.happenings and not row.at_us, rows))
-    cleaned = (replace(row, happenings=tuple(one for one in row.happenings if not starts(one))) for row in initial)
+    cleaned = (
+        replace(row, happenings=tuple(one for one in row.happenings if not is_first_start(one))) for row in initial
+    )
     return (*(row for row in cleaned if row.happenings), *rows[len(initial) :])
 
 
@@ -191,6 +193,6 @@ def load_recorded_timeline(path: str) -> DebugRun:
     """Read the messages of a recording. The file is opened again, so that this can run in a thread during playback."""
     recording = Recording(path)
     try:
-        return DebugRun(Reader(run_of(recording), _reject_export), "replay")
+        return DebugRun(ReadOnlyDebugger(load_recorded_run(recording), _reject_export), "replay")
     finally:
         recording.close()

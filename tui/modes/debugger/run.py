@@ -17,15 +17,15 @@ from msgspec.structs import replace
 
 from cluster.causes import lines
 from cluster.causes.diagram import HELD, Diagram, DiagramRow
-from cluster.causes.reader import Answer, Reader, Run
+from cluster.causes.reader import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import violation_text
 from cluster.core.errors import EnvironmentFailed
 from cluster.sim.debugger import Debugger
-from tui.modes.debugger.blame_process import Blame
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.blame_process import BlameWorker
+from tui.modes.debugger.view import Branch, DebugView
 
-STEPS_AT_ONCE = 400  # about 20 ms
+STEPS_PER_SLICE = 400  # about 20 ms
 NO_ANSWER: Final[dict[str, object]] = {"asked": "", "answer": (), "reasons": ()}
 # Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
@@ -42,11 +42,11 @@ class Destination(msgspec.Struct, frozen=True):
 class DebugRun:
     """Advances a run and executes commands on it. Calls `changed(view)` after every change."""
 
-    def __init__(self, debugger: Reader[Any], source: str, said: str = "") -> None:
+    def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, said: str = "") -> None:
         self._debugger = debugger
-        self._shown: dict[str, Future] = {}
+        self._shown: dict[str, Branch] = {}
         self._debugger_lock = asyncio.Lock()
-        self._blame = Blame()
+        self._blame = BlameWorker()
         self.changed: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(source=source, asked=source if said else "", answer=(said,) if said else ())
         self.began = debugger.step
@@ -60,25 +60,25 @@ class DebugRun:
         shown = STEPS_BEFORE_FIRST_DRAWING
         while not run.over:
             async with self._debugger_lock:
-                run.play_to(run.played + STEPS_AT_ONCE)
-                if run.played >= shown or run.over:
-                    shown = 2 * run.played
+                run.advance_to(run.steps_available + STEPS_PER_SLICE)
+                if run.steps_available >= shown or run.over:
+                    shown = 2 * run.steps_available
                     self._update_view(**await asyncio.to_thread(self._draw_futures))
             await asyncio.sleep(0)
 
     def _draw_futures(self) -> dict[str, object]:
         """Rebuild the changed branches and return the view fields to update. Slow for a long run."""
-        for name, run in self._debugger.futures.items():
+        for name, run in self._debugger.branches.items():
             known = self._shown.get(name)
-            if known is None or known.steps != run.played or known.over != run.over:
-                self._shown[name] = drawn(run)
+            if known is None or known.steps != run.steps_available or known.over != run.over:
+                self._shown[name] = build_branch(run)
         return {"futures": tuple(self._shown.values()), "now": self._debugger.run.name}
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
         self.changed(self.view)
 
-    def forget(self) -> None:
+    def clear_output(self) -> None:
         """Clear the output of the last command."""
         if self.view.asked:
             self._update_view(**NO_ANSWER)
@@ -90,13 +90,13 @@ class DebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
-        asked = lines.read(line)
+        asked = lines.parse_command(line)
         self._update_view(busy=line, ends=isinstance(asked, lines.Blame))
         try:
             async with self._debugger_lock:
                 found = None
                 if isinstance(asked, lines.Blame) and isinstance(self._debugger, Debugger):
-                    found = await self._blame.answered(self._debugger.run.setup)
+                    found = await self._blame.run(self._debugger.run.setup)
                     if found is None:
                         return None
                 went, answer = await asyncio.to_thread(self._destination_and_answer, line, asked, step, found)
@@ -107,17 +107,17 @@ class DebugRun:
             self._update_view(busy="")
         return went
 
-    def end(self) -> bool:
+    def cancel_command(self) -> bool:
         """Cancel a running `blame`. Return whether there was one."""
-        return self._blame.end()
+        return self._blame.cancel()
 
     def _destination_and_answer(
-        self, line: str, asked: lines.Asked, step: int, found: Answer | None
+        self, line: str, asked: lines.DebuggerCommand, step: int, found: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
         """Execute a command and return its destination and view fields. `found` is a precomputed result, if any."""
         debugger = self._debugger
-        debugger.step = min(step, debugger.run.played)
-        if isinstance(asked, lines.To) and asked.place.pattern is not None:
+        debugger.step = min(step, debugger.run.steps_available)
+        if isinstance(asked, lines.GoTo) and asked.place.pattern is not None:
             hit = next((hit for hit in debugger.run.hits(asked.place.pattern, step) if hit.step > step), None)
             if hit is not None:
                 return Destination(hit.step, hit.message), {}
@@ -125,8 +125,8 @@ class DebugRun:
             debugger.answer(f"to m{asked.message}")  # just before its delivery
         future = debugger.run.name
         answer = debugger.answer(line) if found is None else replace(found, future=future)
-        if isinstance(asked, lines.To | lines.Move | lines.Go):
-            number = asked.place.number if isinstance(asked, lines.To) and asked.place.kind == "message" else 0
+        if isinstance(asked, lines.GoTo | lines.Move | lines.Continue):
+            number = asked.place.number if isinstance(asked, lines.GoTo) and asked.place.kind == "message" else 0
             return Destination(answer.step + bool(number), number), {}
         if answer.future != future:
             next_step = answer.step + isinstance(asked, lines.Drop | lines.DelayMessage)
@@ -141,26 +141,31 @@ class DebugRun:
         return Destination(answer.step) if answer.step != step else None, output
 
 
-def drawn(run: Run, held: tuple[int, ...] = (), picture: Diagram | None = None) -> Future:
+def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagram | None = None) -> Branch:
     """Build the view of a branch, as far as it has run.
 
     `held` lists the messages held at a breakpoint. `picture` is an earlier diagram of the same trace to extend.
     """
     found = run.violation
-    rows = (picture or Diagram(run.story)).rows()
-    rows += tuple([DiagramRow(HELD, run.played, run.played, run.at_us(run.played), (number,)) for number in held])
-    return Future(
+    rows = (picture or Diagram(run.trace)).rows()
+    rows += tuple(
+        [
+            DiagramRow(HELD, run.steps_available, run.steps_available, run.at_us(run.steps_available), (number,))
+            for number in held
+        ]
+    )
+    return Branch(
         name=run.name,
-        story=run.story,
+        story=run.trace,
         nodes=run.nodes,
         rows=rows,
         messages=sum([row.count for row in rows]),
-        steps=run.played,
+        steps=run.steps_available,
         over=run.over,
-        length_us=run.at_us(run.played),
+        length_us=run.at_us(run.steps_available),
         at_us=run.at_us,
         parent=run.parent,
-        began=run.began,
-        deed=run.deed,
+        began=run.fork_step,
+        deed=run.branch_command,
         violation="" if found is None else violation_text(found.light, found.evidence),
     )

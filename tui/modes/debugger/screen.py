@@ -6,10 +6,10 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
-from tui.modes.debugger.panes.aligned import sides
+from tui.modes.debugger.panes.aligned import compared_branches
 from tui.modes.debugger.panes.reasons import PANE as WHY
-from tui.modes.debugger.panes.related import listed
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.panes.related import why_entries
+from tui.modes.debugger.view import Branch, DebugView
 from tui.shell.mode import View
 from tui.shell.painter import Pane
 from tui.shell.screen import ModeScreen
@@ -33,7 +33,7 @@ class TimeScreen(ModeScreen):
     TITLE = "time_title"
     PULSE = "time_state"
     NARRATOR = "time_sentence"
-    _compared: tuple[Future, Future] | None = None
+    _compared: tuple[Branch, Branch] | None = None
     _shows_output = _why_focused = _why_has_entries = False
 
     def body(self) -> ComposeResult:
@@ -50,14 +50,14 @@ class TimeScreen(ModeScreen):
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, DebugView)
-        both = sides(view, ui)
+        both = compared_branches(view, ui)
         asked = bool(view.asked)
         if (both is None) != (self._compared is None) or asked != self.has_class("-answers"):
             self._layout_key = ()
         self._compared = both
         self._shows_output = asked and not view.reasons
         self._why_focused = ui.pane == WHY
-        self._why_has_entries = asked or bool(listed(view, ui))
+        self._why_has_entries = asked or bool(why_entries(view, ui))
         self.set_class(both is not None, "-compares")
         self.set_class(asked, "-answers")
         return super().repaint(view, ui, position)
@@ -72,7 +72,7 @@ class TimeScreen(ModeScreen):
         below_lines = BELOW_LINES_ROOMY if roomy else BELOW_LINES
         self.query_one("#below").styles.height = "1fr" if self.single else below_lines
 
-    def beside(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
         assert isinstance(view, DebugView)
         if pane in ("diagram", "other") and self._compared is not None:
             shown = self._compared[pane == "other"]

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from cluster.causes.diagram import FAULT, starts
+from cluster.causes.diagram import FAULT, is_first_start
 from cluster.core.errors import UsageError
 from tui.modes.debugger import commands
 from tui.modes.debugger.panes import matches, selection
@@ -20,21 +20,21 @@ from tui.state import Prompt, hints
 SEARCH_HINT = "Examples: leader, RequestVote from n4, commit 21 of n1, crash. tab completes."
 
 
-class Moves(Protocol):
+class Navigator(Protocol):
     """The parts of the debugger's controller that the search uses."""
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None: ...
     def show_notice(self, text: str) -> None: ...
 
 
-class SearchKeys:
+class SearchController:
     """Handles the search prompt and jumps between matches."""
 
-    def __init__(self, store: Store, moves: Moves) -> None:
+    def __init__(self, store: Store, moves: Navigator) -> None:
         self._store = store
         self._moves = moves
         self._queued: tuple[bool, ...] = ()  # the `inclusive` flag of each queued jump
-        self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `to_hit` queues them again
+        self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `jump_to_match` queues them again
 
     def open(self) -> None:
         last = self._store.ui.filter
@@ -44,27 +44,29 @@ class SearchKeys:
     def answer(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the search prompt."""
         if key != "enter":
-            self._store.act(r.PromptKeyTyped(key, character, commands.patterns(prompt.value) if key == "tab" else ()))
+            self._store.act(
+                r.PromptKeyTyped(key, character, commands.complete_pattern(prompt.value) if key == "tab" else ())
+            )
             return
         self._store.act(r.PromptClosed())
         self._store.act(r.FilterChanged(prompt.value.strip() or self._store.ui.filter))
         if self._store.ui.filter:
-            self.to_hit(1, inclusive=True)
+            self.jump_to_match(1, inclusive=True)
 
-    def end_wait(self) -> None:
+    def cancel_queued_jumps(self) -> None:
         """Cancel the queued jumps."""
         self._canceled = self._queued
         self._queued = ()
 
-    def to_hit(self, by: int, *, inclusive: bool = False) -> None:
+    def jump_to_match(self, by: int, *, inclusive: bool = False) -> None:
         """Jump to the next (`by` > 0) or previous match. With `inclusive`, a match at the selected step counts too."""
         if by < 0:
             self._go_to(by)
         else:
             self._queued = (*([] if inclusive else self._canceled), inclusive)
-            self.go_on()
+            self.run_queued_jumps()
 
-    def go_on(self) -> None:
+    def run_queued_jumps(self) -> None:
         """Make the queued jumps whose matches exist. Call this whenever the run advances."""
         queued = self._queued
         self._queued = ()
@@ -78,11 +80,11 @@ class SearchKeys:
         """Jump to the adjacent match and return True, or show a notice and return False."""
         view = self._store.get(DebugView)
         text = self._store.ui.filter
-        moment = selection.moment(self._store.ui)
+        moment = selection.debugger_state(self._store.ui)
         here = selection.step(view, self._store.ui)
         try:
             found = (
-                [(hit.step, hit.message) for hit in matches.found(view.future, text)]
+                [(hit.step, hit.message) for hit in matches.find_matches(view.future, text)]
                 if text
                 else self._elections_and_faults()
             )
@@ -113,7 +115,7 @@ class SearchKeys:
         found = []
         for row in self._store.get(DebugView).future.rows:
             leads = [turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"]
-            if row.kind == FAULT and not all(map(starts, row.happenings)):
+            if row.kind == FAULT and not all(map(is_first_start, row.happenings)):
                 found.append((row.step, 0))
             elif leads:
                 found.append((leads[0].step, leads[0].trigger if row.messages else 0))

@@ -11,13 +11,13 @@ from typing import Final
 from rich.cells import cell_len
 from rich.style import Style
 
-from cluster.causes.diagram import diagram, rows_between
+from cluster.causes.diagram import build_rows, rows_between
 from cluster.causes.export import Export
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.core.types import sorted_by_number
 from cluster.text.escaping import escape_xml
-from tui.modes.debugger.panes.diagram import whole
-from tui.modes.debugger.view import Future
+from tui.modes.debugger.panes.diagram import render_all_rows
+from tui.modes.debugger.view import Branch
 from tui.state import Row
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -29,11 +29,11 @@ _LINE_HEIGHT = 18.0
 _MARGIN = 12.0
 
 
-def export_svg(story: Story, first: int, last: int) -> Export:
+def export_svg(story: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as SVG. Rows beyond `ROWS_MAX` are omitted and counted in the last line."""
-    found = rows_between(diagram(story), first, last)
+    found = rows_between(build_rows(story), first, last)
     nodes = tuple(sorted_by_number({turn.node for turn in story.turns}))
-    lines = whole(Future(name="a", story=story, nodes=nodes, rows=tuple(found[:ROWS_MAX]), steps=last), WIDTH)
+    lines = render_all_rows(Branch(name="a", story=story, nodes=nodes, rows=tuple(found[:ROWS_MAX]), steps=last), WIDTH)
     omitted = max(0, len(found) - ROWS_MAX)
     if omitted:
         lines.append(((f"… and {omitted:,} more rows: use 'from' and 'to' to select fewer steps", "dim"),))

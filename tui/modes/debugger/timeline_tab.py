@@ -13,7 +13,7 @@ from typing import Any, Protocol, runtime_checkable
 from msgspec.structs import replace
 
 from cluster.session.playback import Playback
-from cluster.telemetry.control import Caught, Turns
+from cluster.telemetry.control import BreakpointReached, TraceBatch
 from tui.modes.debugger.lab_timeline import FIRST_DRAW_S, LabTimeline, load_recorded_timeline
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.run import DebugRun
@@ -35,7 +35,7 @@ TRACING_STARTED = (
 class TracedSession(Protocol):
     """A session that can deliver the nodes' message reports."""
 
-    def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None: ...
+    def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None: ...
 
 
 class Debugger(Protocol):
@@ -150,7 +150,7 @@ class TimelineTab:
 
         trace.changed = changed
         store.listen_to_events(trace.add_events)
-        session.hear_turns(trace.add_reports)
+        session.subscribe_to_trace(trace.add_reports)
         self._dashboard.begin(trace.play(), "timeline")
         return trace
 
@@ -158,13 +158,15 @@ class TimelineTab:
         """Return the selection after a redraw: the newest row if that was selected, else the same step as before."""
         old = self._store.get(DebugView)
         ui = self._store.ui
-        moment = selection.moment(ui)
+        moment = selection.debugger_state(ui)
         if new.future is old.future:
             return moment
-        at_end = selection.place(old, ui) >= len(selection.rows_of(old, ui)) - 1
+        at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
         if at_end and not (ui.zoom or new.asked or new.busy or moment.hit):
-            return replace(moment, row=max(0, len(selection.rows_of(new, ui)) - 1), message=0, step=new.future.steps)
+            return replace(
+                moment, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.future.steps
+            )
         if new.future.story is not old.future.story:
             step = min(selection.step(old, ui), new.future.steps)
-            return selection.moment_at_step(new.future, replace(moment, opened=(), hit=0), step)
+            return selection.select_step(new.future, replace(moment, opened=(), hit=0), step)
         return moment

@@ -11,12 +11,12 @@ import msgspec
 
 from cluster.causes.diagram import DiagramRow
 from cluster.causes.reasons import Reason
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.core.types import Micros, NodeId
 from tui.state import ModeView
 
 
-class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
+class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     """One branch of a run, as far as it has been simulated or recorded.
 
     Attributes:
@@ -30,7 +30,7 @@ class Future(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     """
 
     name: str
-    story: Story
+    story: RunTrace
     nodes: tuple[NodeId, ...] = ()
     rows: tuple[DiagramRow, ...] = ()
     messages: int = 0  # total over all rows
@@ -57,7 +57,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     """
 
     source: str = ""
-    futures: tuple[Future, ...] = (Future(name="a", story=Story()),)
+    futures: tuple[Branch, ...] = (Branch(name="a", story=RunTrace()),)
     now: str = "a"
     asked: str = ""
     answer: tuple[str, ...] = ()
@@ -67,14 +67,14 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
     living: bool = False  # a live cluster, which has only one branch
 
     @property
-    def future(self) -> Future:
+    def future(self) -> Branch:
         return self.named(self.now) or self.futures[0]
 
-    def named(self, name: str) -> Future | None:
+    def named(self, name: str) -> Branch | None:
         return next((future for future in self.futures if future.name == name), None)
 
     @property
-    def other(self) -> Future | None:
+    def other(self) -> Branch | None:
         """The branch to compare with: the parent, else the newest other branch."""
         now = self.future
         return self.named(now.parent) or next((future for future in reversed(self.futures) if future is not now), None)

@@ -122,7 +122,7 @@ class DemoController(Controller):
         late = False
         for side in self._sides_so_far():
             run = view.runs.get(side)
-            if run is not None and run.over and not view.earlier(side):
+            if run is not None and run.over and not view.is_from_earlier_session(side):
                 verdict = run.outcome.verdict if run.outcome is not None else "no verdict"
                 if verdict != EXPECTED[side]:
                     return f"the {variant_name(side)} run ended with {verdict}"

@@ -71,15 +71,17 @@ class PairPlayback:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load
         from scenarios.watch.fold import fold_all
-        from scenarios.watch.opening import told_of
+        from scenarios.watch.opening import load_updates
         from scenarios.watch.playback import Playback
 
         card = load(slug).card
         sides = {
-            side: Playback(await asyncio.to_thread(told_of, card, run_dir))
+            side: Playback(await asyncio.to_thread(load_updates, card, run_dir))
             for side, run_dir in zip(SIDES, pair, strict=True)
         }
-        runs = {side: fold_all(RunView(), playback.until(playback.went_ns - 1)) for side, playback in sides.items()}
+        runs = {
+            side: fold_all(RunView(), playback.advance_to(playback.went_ns - 1)) for side, playback in sides.items()
+        }
         ours = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
         self._view_owner.know(
@@ -102,7 +104,7 @@ class PairPlayback:
             last_s = now_s
             skip_ahead = not pace or run.ended_ns  # fast-forward through the shutdown
             run = fold_all(
-                run, playback.until(sys.maxsize if skip_ahead else playback.went_ns + round(elapsed_s * 1e9))
+                run, playback.advance_to(sys.maxsize if skip_ahead else playback.went_ns + round(elapsed_s * 1e9))
             )
             view = self._view_owner.view
             self._view_owner.know(

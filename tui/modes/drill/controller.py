@@ -19,8 +19,8 @@ from scenarios.drill.looking import split_command
 from tui.modes.drill.copy_text import text_of_drill_row
 from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
 from tui.modes.drill.panes.dialog import LETTERS
-from tui.modes.drill.panes.marks import chosen, log_is_narrowed
-from tui.modes.drill.reducer import with_existing_batch, without_stale_row
+from tui.modes.drill.panes.marks import is_log_filtered, selected_name_index
+from tui.modes.drill.reducer import clear_stale_selection, sync_with_drill
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import CHANGES_PANE, LOG_PANE, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
@@ -30,11 +30,11 @@ from tui.shell.prompts import CommandLine
 from tui.state import Prompt, UiState, hints
 
 SEARCH_HINT = "Filter the log by text, such as an order ID. enter applies, esc cancels."
-ACCOUNT_HINT = "State the root cause and your evidence. enter resolves, esc goes back."
-WORDS_HINT = "Summarize the incident in one sentence. enter saves, esc cancels."
+RESOLVE_SUMMARY_HINT = "State the root cause and your evidence. enter resolves, esc goes back."
+SUMMARY_HINT = "Summarize the incident in one sentence. enter saves, esc cancels."
 ALL_LINES = 1_000_000_000  # more than any pane has
 # Text panes, which scroll instead of having a selected row.
-SCROLLED = {
+SCROLLING_PANES = {
     "page": alerts.rows,
     "happened": timeline.rows,
     "points": score.rows,
@@ -100,7 +100,7 @@ class DrillController(Controller):
             "value-back": partial(self._cycle_value, -1),
             "value-on": partial(self._cycle_value, 1),
             "words": lambda: store.act(
-                r.PromptOpened(Prompt("words:", "Summary:", self._view.words, hints(WORDS_HINT)))
+                r.PromptOpened(Prompt("words:", "Summary:", self._view.words, hints(SUMMARY_HINT)))
             ),
             "close-question": self._close_dialog,
             "post-mortem": self._write_post_mortem,
@@ -116,7 +116,7 @@ class DrillController(Controller):
         return self._store.get(DrillView)
 
     def reconcile(self, before: UiState, ui: UiState) -> UiState:
-        return with_existing_batch(without_stale_row(before, ui), self._view)
+        return sync_with_drill(clear_stale_selection(before, ui), self._view)
 
     def row_text(self) -> str:
         return text_of_drill_row(self._view, self._store.ui)
@@ -126,7 +126,7 @@ class DrillController(Controller):
         return f"{APP_NAME} drill"
 
     def quit_notice(self) -> QuitNotice:
-        return QuitNotice("The drill will end and will not be scored." if self._view.goes_on else "")
+        return QuitNotice("The drill will end and will not be scored." if self._view.in_progress else "")
 
     def _on_view_changed(self, view: DrillView) -> None:
         """Publish a new view, ring the bell for an unacknowledged page, and load the selected batch's log if needed."""
@@ -178,15 +178,19 @@ class DrillController(Controller):
         state = self._state
         if state.asks:
             self._select_option(state.chosen + by)
-        elif self._dashboard.pane() in SCROLLED:
+        elif self._dashboard.pane() in SCROLLING_PANES:
             self._scroll(by)
         elif self._dashboard.pane() == "log":
             count = len(log.lines(self._view, store.ui))
-            place = max(0, log.place(self._view, store.ui) + by)
+            place = max(0, log.selected_index(self._view, store.ui) + by)
             self._stay_at_batch()
             self._update_state(row=-1 if place >= count - 1 else place)
         elif names := self._names():
-            at = changes.place(self._view, store.ui) if self._dashboard.pane() == "changes" else chosen(store.ui, names)
+            at = (
+                changes.selected_index(self._view, store.ui)
+                if self._dashboard.pane() == "changes"
+                else selected_name_index(store.ui, names)
+            )
             self._update_state(name=names[min(max(0, at + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:
@@ -195,7 +199,7 @@ class DrillController(Controller):
         ui = self._store.ui
         name = self._dashboard.pane()
         for room in self._dashboard.row_panes(name):
-            lines = SCROLLED[name](view, replace(ui, scroll=0), room.cells, ALL_LINES)
+            lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), room.cells, ALL_LINES)
             self._store.act(r.Scrolled(min(by, max(0, len(lines) - room.lines_free) - ui.scroll)))
 
     def to_newest(self) -> None:
@@ -211,7 +215,7 @@ class DrillController(Controller):
         ui = self._store.ui
         match self._dashboard.pane():
             case "figures":
-                return [figure.name for figure in metrics.figures(view)]
+                return [figure.name for figure in metrics.sorted_metrics(view)]
             case "processes":
                 return [one.name for one in processes.processes(view, ui)]
             case "changes":
@@ -228,7 +232,7 @@ class DrillController(Controller):
         """Handle escape: clear the log filter, else return to the newest batch. Return whether the key was used."""
         if self._store.ui.zoom:
             return False
-        if log_is_narrowed(self._store.ui) and self._dashboard.pane() != "processes":
+        if is_log_filtered(self._store.ui) and self._dashboard.pane() != "processes":
             self._store.act(r.FilterChanged(""))
             self._update_state(process="", row=-1)
             return True
@@ -262,10 +266,10 @@ class DrillController(Controller):
         self._stay_at_batch()
         match self._dashboard.pane():
             case "figures" if names:
-                self._show_log(names[chosen(ui, names)])
+                self._show_log(names[selected_name_index(ui, names)])
             case "processes" if names:
-                self._show_log(process=names[chosen(ui, names)])
-            case "log" if name := log.thread(view, ui):
+                self._show_log(process=names[selected_name_index(ui, names)])
+            case "log" if name := log.followable_id(view, ui):
                 self._show_log(name)
             case "log" if log.line(view, ui) is None:
                 self._dashboard.say("no log line selected", bad=True)
@@ -295,7 +299,7 @@ class DrillController(Controller):
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=PROCESSES_PANE))
             self._dashboard.say("select a process with ↑ ↓, then press r to restart it")
         elif names := self._names():
-            self._execute_line(f"restart {names[chosen(self._store.ui, names)]}")
+            self._execute_line(f"restart {names[selected_name_index(self._store.ui, names)]}")
 
     # ---- dialogs ----------------------------------------------------------------------------------------------------
 
@@ -339,7 +343,7 @@ class DrillController(Controller):
                     return
                 line = f"set {setting.name} {state.value}"
             case "over" if not view.words:
-                self._store.act(r.PromptOpened(Prompt("account:", "Summary:", "", hints(ACCOUNT_HINT))))
+                self._store.act(r.PromptOpened(Prompt("account:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT))))
                 return
             case _:
                 line = state.asks

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import SIGNS as BATCHES
+from tui.modes.drill.panes.marks import BATCH_GLYPHS as BATCHES
 from tui.widgets.legend import Legend, Symbol
 
 _BATCHES = {

@@ -9,10 +9,10 @@ from tui.modes.drill.view import DrillView
 from tui.state import UiState
 
 
-def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
+def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
     """Update the screen, the selected batch and the unavailable actions to match the drill."""
     state = ui.of(DrillState)
-    screen = "desk" if drill.goes_on else "debrief"
+    screen = "desk" if drill.in_progress else "debrief"
     if screen != ui.screen:
         ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
         state = DrillState()
@@ -39,7 +39,7 @@ def with_existing_batch(ui: UiState, drill: DrillView) -> UiState:
     return ui.updated(state)
 
 
-def without_stale_row(before: UiState, ui: UiState) -> UiState:
+def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the search text is edited."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.verb == "/"
     if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):

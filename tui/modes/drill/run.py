@@ -16,23 +16,23 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.card.model import Card
-from scenarios.drill.completing import explained, offers
-from scenarios.drill.debrief import postmortem
-from scenarios.drill.deeds import read_deed
-from scenarios.drill.effects import known
-from scenarios.drill.history import Saved, TakenUp, score_and_save
-from scenarios.drill.kinds import card_of, new_shift, planned
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.completing import complete_line, explain_line
+from scenarios.drill.debrief import render_postmortem
+from scenarios.drill.deeds import parse_action
+from scenarios.drill.effects import load_effects
+from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, score_and_save
+from scenarios.drill.kinds import create_session, load_drill_spec, plan_drill
 from scenarios.drill.lab.troubles import LAB
 from scenarios.drill.plan import LEVELS, Plan
-from scenarios.drill.scoring import HINT_COSTS, Log, Played, last_diagnosis, recovered_since
-from scenarios.drill.seats import seats_at
-from scenarios.drill.shift import Shift
-from scenarios.drill.unfinished import kept_meanwhile
-from scenarios.run.runner import drawn_seed
-from tui.modes.drill.debrief import debrief_view
+from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
+from scenarios.drill.seats import serve_drill
+from scenarios.drill.shift import DrillSession
+from scenarios.drill.unfinished import checkpointing
+from scenarios.run.runner import choose_seed
+from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, Debrief, DrillView, Hint, Page, ServiceSetting
-from tui.modes.incidents.time_scale import scale_needed_here
+from tui.modes.incidents.time_scale import measure_uncapped_scale
 
 REPORT_PERIOD_S = 0.5  # interval between view updates
 
@@ -47,7 +47,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
         taken_up: The unfinished drill to resume.
     """
 
-    card: Card
+    card: IncidentSpec
     level: int
     batches: int
     seed: int
@@ -57,7 +57,7 @@ class DrillOptions(msgspec.Struct, frozen=True):
     kept: Path | None
     effects: Path | None
     blind: bool
-    taken_up: TakenUp | None = None
+    taken_up: ClaimedCheckpoint | None = None
 
 
 class DrillRun:
@@ -75,20 +75,20 @@ class DrillRun:
         self._ended = asyncio.Event()
         self.changed: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
-        self.last: Saved | None = None  # the last completed drill
+        self.last: SavedDrill | None = None  # the last completed drill
 
     def _new_plan(self) -> Plan:
         if self._options.taken_up is not None:
             return self._options.taken_up.log.plan
-        return planned(self._options.card, self._options.seed, self._options.level, self._options.batches)
+        return plan_drill(self._options.card, self._options.seed, self._options.level, self._options.batches)
 
-    def _new_shift(self) -> Shift:
+    def _new_shift(self) -> DrillSession:
         options = self._options
-        shift = new_shift(
+        shift = create_session(
             options.card, self._plan, (), options.runs, options.scale, options.backends, lambda text: None
         )
-        shift.by_hand = True
-        shift.pace = partial(scale_needed_here, options.card.scenario.core_share)
+        shift.interactive = True
+        shift.required_scale = partial(measure_uncapped_scale, options.card.scenario.core_share)
         return shift
 
     # ---- lifecycle --------------------------------------------------------------------------------------------------
@@ -96,9 +96,13 @@ class DrillRun:
     async def play(self) -> None:
         """Run a drill through to its debrief. Each further call repeats the incident with a new seed."""
         if self._task is not None:
-            seed = drawn_seed(None)
+            seed = choose_seed(None)
             self._options = replace(
-                self._options, seed=seed, card=card_of(self._options.card.slug, seed), blind=False, taken_up=None
+                self._options,
+                seed=seed,
+                card=load_drill_spec(self._options.card.slug, seed),
+                blind=False,
+                taken_up=None,
             )
             self._plan = self._new_plan()
             self._older_batch = None
@@ -111,12 +115,12 @@ class DrillRun:
         options = self._options
         try:
             if options.taken_up is not None:
-                await asyncio.to_thread(self._shift.go_on, options.taken_up)
+                await asyncio.to_thread(self._shift.resume, options.taken_up)
                 self._began_s -= options.taken_up.log.lasted_s
-            with kept_meanwhile(
+            with checkpointing(
                 options.kept, self._shift, options.card, blind=options.blind, before=options.taken_up
             ) as self._file:
-                async with seats_at(self._shift, options.card, self._plan) as seats:
+                async with serve_drill(self._shift, options.card, self._plan) as seats:
                     log = await self._play_shift()
                     seats.end(f"drill finished; root cause: {self._plan.right}")
         except* FaultlineError as errors:
@@ -131,18 +135,18 @@ class DrillRun:
             self._ended.set()
             self._update_view()
 
-    def _build_debrief(self, drill: Saved) -> Debrief:
+    def _build_debrief(self, drill: SavedDrill) -> Debrief:
         slug = self._options.card.slug
         warnings: list[str] = []
-        measured = known(self._options.effects, slug, warnings.append) if slug != LAB else None
-        return replace(debrief_view(drill, self._options.card, measured), warnings=tuple(warnings))
+        measured = load_effects(self._options.effects, slug, warnings.append) if slug != LAB else None
+        return replace(build_debrief(drill, self._options.card, measured), warnings=tuple(warnings))
 
-    async def _play_shift(self) -> Log:
+    async def _play_shift(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
         async with asyncio.TaskGroup() as tasks:
             reporter = tasks.create_task(self._report_progress())
             try:
-                return await self._shift.play()
+                return await self._shift.run()
             finally:
                 reporter.cancel()
 
@@ -166,22 +170,22 @@ class DrillRun:
         """Execute a `drill --lines` action and return its effect, if known. Raise `UsageError` if it is rejected."""
         if self._ended.is_set():
             raise UsageError("the drill has ended")
-        result = self._shift.do(read_deed(line, self._options.card, self._plan.choices))
+        result = self._shift.perform(parse_action(line, self._options.card, self._plan.choices))
         self._update_view()
         return result
 
     def offers(self, text: str) -> tuple[str, ...]:
-        processes = dict.fromkeys(file.partition("/")[2] for file in self._shift.files)
-        return offers(text, self._options.card, self._plan, tuple(processes), self._shift.files)
+        processes = dict.fromkeys(file.partition("/")[2] for file in self._shift.log_files)
+        return complete_line(text, self._options.card, self._plan, tuple(processes), self._shift.log_files)
 
     def explained(self, text: str) -> tuple[str, ...]:
-        return explained(text, self._options.card, self._plan)
+        return explain_line(text, self._options.card, self._plan)
 
     async def read(self, batch: int) -> None:
         """Load the log of an older batch from its files."""
         played = next((one for one in reversed(self._shift.batches) if one.number == batch), None)
         if played is not None:
-            seen = await asyncio.to_thread(self._shift.earlier, played)
+            seen = await asyncio.to_thread(self._shift.load_observation, played)
             self._older_batch = replace(_batch_view(played), seen=seen)
             self._update_view()
 
@@ -193,7 +197,7 @@ class DrillRun:
         assert self.last is not None, "the debrief is shown only after a completed drill"
         name = f"postmortem-{self._options.card.slug}-{time.strftime('%Y%m%d-%H%M', time.localtime(self.last.at_s))}.md"
         with Path(name).open("x", encoding="utf-8") as file:
-            file.write(postmortem(self.last, self._options.card))
+            file.write(render_postmortem(self.last, self._options.card))
         return name
 
     # ---- view -------------------------------------------------------------------------------------------------------
@@ -208,40 +212,40 @@ class DrillRun:
         card = self._options.card
         now_s = time.monotonic() - self._began_s
         beat_s = LEVELS[self._plan.level].beat_s * self._options.scale
-        last = {done.deed.verb: done.deed.what for done in shift.deeds}
+        last = {done.deed.verb: done.deed.what for done in shift.actions}
         levers = (toggle for toggle in card.toggle if not toggle.staged)
-        struck = [batch for batch in shift.batches if batch.struck and not batch.strained]
+        struck = [batch for batch in shift.batches if batch.struck and not batch.invalid]
         return DrillView(
             task=card.seed.task,
             level=self._plan.level,
             beat_s=beat_s,
             batches_max=len(self._plan.batches),
             now_s=now_s,
-            next_s=max(0.0, shift.now_began_s + beat_s - time.monotonic()),
+            next_s=max(0.0, shift.batch_began_s + beat_s - time.monotonic()),
             batches=self._batches(),
             earlier=self._older_batch,
             pages=tuple(Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in shift.alerts),
             hints=self._hints(),
-            hint_costs=HINT_COSTS,
+            hint_costs=HINT_COST,
             held=shift.held,
-            taken_s=next((done.at_s for done in shift.deeds if done.deed.verb == "take"), None),
+            taken_s=next((done.at_s for done in shift.actions if done.deed.verb == "take"), None),
             levers=tuple(
-                ServiceSetting(one.name, one.help, shift.toggles[one.name], one.values, one.hot) for one in levers
+                ServiceSetting(one.name, one.help, shift.settings[one.name], one.values, one.hot) for one in levers
             ),
             answers=self._plan.answers,
             diagnosed=self._diagnosed(),
             words=last.get("note", ""),
-            pinned=tuple(dict.fromkeys(done.deed.what for done in shift.deeds if done.deed.verb == "pin")),
+            pinned=tuple(dict.fromkeys(done.deed.what for done in shift.actions if done.deed.verb == "pin")),
             changes=shift.changes,
             recovered=recovered_since(struck) is not None,
-            declared=shift.declared_over,
+            declared=shift.resolve_requested,
             compares=shift.needs_comparison,
             measuring=shift.measuring,
             lost=self._failure,
         )
 
     def _diagnosed(self) -> int | None:
-        last = last_diagnosis(self._shift.deeds)
+        last = last_diagnosis(self._shift.actions)
         given = last.deed.answer_id if last is not None else None
         return next((place for place, choice in enumerate(self._plan.choices) if choice.id == given), None)
 
@@ -250,26 +254,29 @@ class DrillRun:
         found = [
             (remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"
         ]
-        found += [(done.at_s, Hint(done.deed.what)) for done in self._shift.deeds if done.deed.verb == "hint"]
+        found += [(done.at_s, Hint(done.deed.what)) for done in self._shift.actions if done.deed.verb == "hint"]
         return tuple(hint for _, hint in sorted(found, key=lambda one: one[0]))
 
     def _batches(self) -> tuple[Batch, ...]:
         shift = self._shift
         found = [
-            replace(_batch_view(played), seen=seen) for played, seen in zip(shift.batches, shift.seen, strict=True)
+            replace(_batch_view(played), seen=seen)
+            for played, seen in zip(shift.batches, shift.observations, strict=True)
         ]
-        if (at_work := shift.at_work) is not None and shift.now is not None:
-            found.append(Batch(shift.now.number, "work", began_s=shift.now_began_s - self._began_s, seen=at_work))
+        if (at_work := shift.live_observation) is not None and shift.current_batch is not None:
+            found.append(
+                Batch(shift.current_batch.number, "work", began_s=shift.batch_began_s - self._began_s, seen=at_work)
+            )
         return tuple(found)
 
     def _batch_at(self, at_s: float) -> int:
         """Return the number of the batch that was running at `at_s`."""
         over = next((batch.number for batch in self._shift.batches if batch.began_s <= at_s <= batch.ended_s), 0)
-        return over or (self._shift.now.number if self._shift.now is not None else 0)
+        return over or (self._shift.current_batch.number if self._shift.current_batch is not None else 0)
 
 
-def _batch_view(played: Played) -> Batch:
-    state = "strained" if played.strained else "clean" if played.clean else "harmed"
+def _batch_view(played: BatchResult) -> Batch:
+    state = "strained" if played.invalid else "clean" if played.clean else "harmed"
     return Batch(played.number, state, played.violations, played.began_s, served=played.served)
 
 

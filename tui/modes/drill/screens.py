@@ -6,8 +6,8 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
-from tui.modes.drill.panes.dialog import QUESTION_TITLES
-from tui.modes.drill.panes.marks import is_chosen, log_is_narrowed, older_batch
+from tui.modes.drill.panes.dialog import DIALOG_TITLES
+from tui.modes.drill.panes.marks import is_focused, is_log_filtered, older_batch
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import PANES, DrillView
@@ -56,7 +56,7 @@ class DeskScreen(ModeScreen):
         """Return the visible panes. An open dialog comes first, so that it has the focus."""
         if not self._dialog:
             return self.PANES
-        asked = Pane(QUESTION, QUESTION_TITLES[self._dialog])
+        asked = Pane(QUESTION, DIALOG_TITLES[self._dialog])
         return (asked,) if self.single else (asked, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
@@ -67,11 +67,11 @@ class DeskScreen(ModeScreen):
         self.set_class(bool(asks), "-asks")
         assert isinstance(view, DrillView)
         self._older_batch = older_batch(view, ui)
-        leads_back = self._older_batch and not asks and (is_chosen(ui, "processes") or not log_is_narrowed(ui))
+        leads_back = self._older_batch and not asks and (is_focused(ui, "processes") or not is_log_filtered(ui))
         self._escape_hint = f"batch {view.batches[-1].number}" if leads_back else ""
         return super().repaint(view, ui, position)
 
-    def beside(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
         """Label the log and process panes when they show an older batch, to explain why they do not update."""
         if pane not in ("log", "processes") or not self._older_batch:
             return ()
@@ -85,7 +85,7 @@ class DeskScreen(ModeScreen):
             return ()
         return ("log",) if chosen == "page" else ("page",)
 
-    def crowd(self, view: View) -> int:
+    def item_count(self, view: View) -> int:
         """Return the number of extra lines that the ALERTS pane needs to show hints above the alert."""
         assert isinstance(view, DrillView)
         return min(len(view.hints), HINT_LINES_MAX)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from scenarios.drill.impact import Impact
-from scenarios.drill.seen import Change, SeenBatch
+from scenarios.drill.seen import BatchObservation, Change
 from tui.state import ModeView
 
 # The panes of the console, in tab order.
@@ -33,7 +33,7 @@ class Batch(msgspec.Struct, frozen=True):
     state: str
     violations: int = 0
     began_s: float = 0.0
-    seen: SeenBatch = SeenBatch()
+    seen: BatchObservation = BatchObservation()
     served: float = 1.0
 
 
@@ -194,12 +194,12 @@ class DrillView(ModeView, frozen=True):
         return "" if self.diagnosed is None else self.answers[self.diagnosed]
 
     @property
-    def goes_on(self) -> bool:
+    def in_progress(self) -> bool:
         """Whether the drill is still in progress."""
         return self.debrief is None and not self.lost
 
     @property
-    def over(self) -> tuple[Batch, ...]:
+    def completed_batches(self) -> tuple[Batch, ...]:
         """The completed batches."""
         return tuple(batch for batch in self.batches if batch.state != "work")
 

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from cluster.commands import parse, verb_at
-from cluster.commands.dialect import Dialect, of_run
+from cluster.commands.dialect import Dialect, incident_dialect
 from cluster.commands.verbs import RUN_BY_NAME
 from cluster.commands.verbs.of_runs import ACTIONS
 from cluster.core.errors import UsageError
-from scenarios.watch.messages import Opened
+from scenarios.watch.messages import RunDescription
 from tui.modes.incidents.view import IncidentView
 from tui.state import PreviewLine, hints
 
@@ -17,12 +17,12 @@ VERBS = ("pause", "crash", "restart", "resume", "heal", "set", "partition", "iso
 def dialect(view: IncidentView, side: str) -> Dialect:
     """Return the command dialect of a run: its processes, live settings, failpoints and editors."""
     hot = {toggle.name: toggle.values for toggle in view.toggles if toggle.hot}
-    return of_run(view.processes(side), hot, _failpoints(view, side), view.editors(side))
+    return incident_dialect(view.processes(side), hot, _failpoints(view, side), view.editors(side))
 
 
-def explained(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
+def preview_lines(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ...]:
     """Return the preview lines for `text`: completions, usage, and the predicted effect or the parse error."""
-    partial = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in offers(view, side, text)]
+    partial = [line[len(text) - len(text.rsplit(" ", 1)[-1]) :] for line in completions(view, side, text)]
     lines = ["  ".join(partial)] if partial else []
     verb = verb_at(text) or RUN_BY_NAME.get(text.split(" ", 1)[0].lower())
     if verb is not None and verb.name in VERBS:
@@ -36,7 +36,7 @@ def explained(view: IncidentView, side: str, text: str) -> tuple[PreviewLine, ..
     return hints(*lines)
 
 
-def offers(view: IncidentView, side: str, text: str) -> list[str]:
+def completions(view: IncidentView, side: str, text: str) -> list[str]:
     """Return the completions of `text`, each as a full command line."""
     stem, _, partial = text.rpartition(" ")
     words = stem.split()
@@ -86,6 +86,6 @@ def _failpoints(view: IncidentView, side: str) -> tuple[str, ...]:
     return opened.failpoints if opened is not None else ()
 
 
-def _opened(view: IncidentView, side: str) -> Opened | None:
+def _opened(view: IncidentView, side: str) -> RunDescription | None:
     run = view.runs.get(side)
     return run.opened if run is not None else None

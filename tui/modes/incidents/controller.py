@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from cluster.commands import parse
 from cluster.core.errors import UsageError
 from scenarios.records.outcome import variant_name
-from scenarios.watch.messages import HAPPENED, NOTHING
+from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from tui.modes.incidents import commands
 from tui.modes.incidents.copy_text import text_of_incident_row
 from tui.modes.incidents.reducer import IncidentItemChosen, after_new_view, with_existing_run_choices
@@ -26,7 +26,7 @@ from tui.modes.incidents.view import COMPARISON_PANE, SIDES, IncidentView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice, QuitOption
-from tui.shell.prompts import CommandLine, PauseQuestion
+from tui.shell.prompts import CommandLine, PausePrompt
 from tui.state import HOME_SCREEN, Prompt, StatusText, UiState, hints
 
 if TYPE_CHECKING:
@@ -46,14 +46,14 @@ class IncidentController(Controller):
         dashboard = context.dashboard
         self._runs_dir = runs_dir
         self._settings = settings
-        self._pause = PauseQuestion(store, "run-pause", self.ask)
+        self._pause = PausePrompt(store, "run-pause", self.ask)
         self._line = CommandLine(
             store,
             dashboard,
             "run:",
             label=lambda: f"{variant_name(self._state.side)}:",
-            offers=lambda text: commands.offers(self._view, self._state.side, text),
-            explained=lambda text: commands.explained(self._view, self._state.side, text),
+            offers=lambda text: commands.completions(self._view, self._state.side, text),
+            explained=lambda text: commands.preview_lines(self._view, self._state.side, text),
             give=self.ask,
         )
         self._search = IncidentSearch(store, self._go_to)
@@ -278,8 +278,8 @@ class IncidentController(Controller):
             "side-canonical": partial(self._store.act, IncidentItemChosen("side", "canonical")),
             "flip": self._cycle_setting,
             "records": self._drill_down,
-            "let-happen": partial(self._answer, HAPPENED, "inject fault"),
-            "let-be": partial(self._answer, NOTHING, "skip fault"),
+            "let-happen": partial(self._answer, AS_PLANNED, "inject fault"),
+            "let-be": partial(self._answer, NO_FAULT, "skip fault"),
             "act-pause": lambda: self._pause.open(self._state.process),
             "act-crash": partial(self._command_on_process, "crash"),
             "act-restart": partial(self._command_on_process, "restart"),
@@ -329,11 +329,11 @@ class IncidentController(Controller):
         if toggle is None:
             self._dashboard.say("this incident has no settings", bad=True)
             return
-        if view.goes_on(self._state.side) and not toggle.hot:
+        if view.accepts_commands(self._state.side) and not toggle.hot:
             self._dashboard.say(f"{toggle.name} is not a live setting: change it after the run ends", bad=True)
             return
         values = view.next_values(toggle, self._state.side)
-        if view.goes_on(self._state.side):
+        if view.accepts_commands(self._state.side):
             self.ask(f"set {toggle.name} {values[0]}")
         else:
             self._set_first_valid(toggle.name, values)
@@ -370,7 +370,12 @@ class IncidentController(Controller):
         view = self._view
         try:
             words = text.replace("=", " ", 1).split()
-            if not view.goes_on(self._state.side) and words[:1] and words[0].lower() == "set" and len(words) == 3:
+            if (
+                not view.accepts_commands(self._state.side)
+                and words[:1]
+                and words[0].lower() == "set"
+                and len(words) == 3
+            ):
                 self._set_for_next_run(words[1], words[2])
                 return
             parse(text, commands.dialect(view, self._state.side))

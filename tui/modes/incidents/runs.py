@@ -18,23 +18,23 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
-from scenarios.card.model import Card, choose, holds, setting
-from scenarios.card.questions import questions
+from scenarios.card.model import IncidentSpec, condition_holds, parse_setting, resolve_settings
+from scenarios.card.questions import build_questions
 from scenarios.catalog import Entry, entries, entry, errors_of_unlisted, read_all
-from scenarios.drill.effects import least_cure
+from scenarios.drill.effects import load_minimal_fix
 from scenarios.records import Records, RecordsBroken
 from scenarios.records.outcome import variant_name
 from scenarios.seed_rows import rows
-from scenarios.verdict.judging import expected_s, last_good_pair, last_runs, other_side, raw_line
-from scenarios.verdict.report import parts_of_card, parts_of_row
+from scenarios.verdict.judging import expected_s, find_counterpart, last_good_pair, last_runs, raw_line
+from scenarios.verdict.report import report_row_sections, spec_sections
 from scenarios.watch.client import RunSession
 from scenarios.watch.fold import fold_all
-from scenarios.watch.messages import GO, GO_ON, STAND, Answered, Judged, News
-from scenarios.watch.opening import told_of
+from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
+from scenarios.watch.opening import load_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.time_scale import busier_since, scale_here, slower, stretched_times_notice
-from tui.modes.incidents.view import SIDES, IncidentCard, IncidentView, Listed, Toggle, with_differences
+from tui.modes.incidents.time_scale import measure_scale, overload_warning, retry_scale, scale_notice
+from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentCard, IncidentView, Toggle, with_differences
 
 SEED_BITS = 16
 ENDED = "it was stopped early"
@@ -89,8 +89,8 @@ class IncidentRuns:
     def _first_view(self, found: Entry) -> IncidentView:
         """Build the initial view of an incident."""
         return IncidentView(
-            card=card_of(found),
-            expected_s=usual_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
+            card=build_incident_card(found),
+            expected_s=typical_durations_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
         )
 
     def _update_view(self, slug: str, **fields: object) -> None:
@@ -110,7 +110,8 @@ class IncidentRuns:
         if not self.view.listed:
             self.know(
                 replace(
-                    self.view, listed=tuple(listed_of(Entry(row, None), self._runs_dir, read=False) for row in rows())
+                    self.view,
+                    listed=tuple(build_catalog_entry(Entry(row, None), self._runs_dir, read=False) for row in rows()),
                 )
             )
 
@@ -121,11 +122,11 @@ class IncidentRuns:
             listed = await asyncio.to_thread(self._read_list)
             self.know(replace(self.view, listed=listed))
 
-    def _read_list(self) -> tuple[Listed, ...]:
+    def _read_list(self) -> tuple[CatalogEntry, ...]:
         known = read_all()
         for why in errors_of_unlisted(known):
             self._notify(why, True)
-        return tuple(listed_of(one, self._runs_dir) for one in entries(known))
+        return tuple(build_catalog_entry(one, self._runs_dir) for one in entries(known))
 
     def turn_to(self, slug: str) -> None:
         """Select an incident immediately, without reading its stored runs."""
@@ -151,7 +152,7 @@ class IncidentRuns:
             self._slug_read = slug
             found = await asyncio.to_thread(self._read_last_runs, slug)
             now = self._view_of(slug)
-            own = {side: run for side, run in now.runs.items() if not now.earlier(side)}
+            own = {side: run for side, run in now.runs.items() if not now.is_from_earlier_session(side)}
             self._update_view(
                 slug,
                 runs={side: run for side, run in found.items() if side not in (*now.going, *now.waiting)} | own,
@@ -164,7 +165,7 @@ class IncidentRuns:
         if found.card is not None:
             for side, last in last_runs(self._runs_dir, slug).items():
                 try:
-                    runs[side] = fold_all(RunView(), told_of(found.card, last.run_dir))
+                    runs[side] = fold_all(RunView(), load_updates(found.card, last.run_dir))
                 except FaultlineError as error:
                     self._notify(f"{last.run_dir}: {error}", True)
         return runs
@@ -180,7 +181,7 @@ class IncidentRuns:
 
     async def open(self, run_dir: Path) -> None:
         """Show a finished run beside its counterpart, if any. Raise `UsageError` if it is not a run directory."""
-        other = await asyncio.to_thread(other_side, run_dir)
+        other = await asyncio.to_thread(find_counterpart, run_dir)
         await self.show(run_dir, *([] if other is None else [other]))
 
     async def recorded(self, slug: str) -> tuple[Path, Path]:
@@ -196,9 +197,9 @@ class IncidentRuns:
         """Change a setting for a side's next run. Raise `UsageError` if the setting or combination is invalid."""
         card = _implemented_spec(slug)
         view = self._view_of(slug)
-        name, wanted = setting(card, f"{toggle}={value}")
-        chosen = {**view.cure_begun(side, name), **view.chosen.get(side, {}), name: wanted}
-        choose(card, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
+        name, wanted = parse_setting(card, f"{toggle}={value}")
+        chosen = {**view.manual_partial_fix(side, name), **view.chosen.get(side, {}), name: wanted}
+        resolve_settings(card, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
         self._update_view(slug, chosen={**view.chosen, side: chosen})
 
     async def run(
@@ -216,7 +217,7 @@ class IncidentRuns:
         time scale. For `without`, see `RunOptions`.
         """
         wanted = [side for side in SIDES if side in sides]
-        if self.view.running is not None and self.view.running.leaves:
+        if self.view.running is not None and self.view.running.is_shutting_down:
             await self._idle.wait()  # the previous run has its verdict and is only shutting down
         if (running := self.view.running) is not None:
             if running.slug == slug:
@@ -226,14 +227,14 @@ class IncidentRuns:
         chosen = self._view_of(slug).chosen
         if by_hand or len(wanted) == len(SIDES):
             self._reset_tried_settings(slug)
-        answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).deeds_to_repeat
+        answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).answers_to_repeat
         if by_hand and not self._has_faults(slug, wanted[0], card):
             self._update_view(slug, chosen=chosen)  # nothing runs, so restore the settings
             raise UsageError("no fault to inject: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
         least = max(
-            (slower(run.opened.scale) for run in before.runs.values() if run.ran_out and run.opened is not None),
+            (retry_scale(run.opened.scale) for run in before.runs.values() if run.timed_out and run.opened is not None),
             default=0.0,
         )
         left = {side: run for side, run in before.runs.items() if side not in wanted}
@@ -251,7 +252,9 @@ class IncidentRuns:
             )
             measured = {side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in wanted}
             self._update_view(
-                slug, expected_s=usual_s(card, scale) | {side: about_s for side, about_s in measured.items() if about_s}
+                slug,
+                expected_s=typical_durations_s(card, scale)
+                | {side: about_s for side, about_s in measured.items() if about_s},
             )
             asked = RunOptions(
                 seed=seed,
@@ -280,26 +283,26 @@ class IncidentRuns:
         known = self._view_of(slug)
         self._update_view(slug, chosen={side: chosen for side, chosen in known.chosen.items() if not known.tried(side)})
 
-    def _has_faults(self, slug: str, side: str, card: Card) -> bool:
+    def _has_faults(self, slug: str, side: str, card: IncidentSpec) -> bool:
         """Return whether a side's next run would inject any of the spec's faults."""
         settings = (f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
-        return any(holds(fault.when, choose(card, side, settings)) for fault in card.fault)
+        return any(condition_holds(fault.when, resolve_settings(card, side, settings)) for fault in card.fault)
 
-    async def _choose_scale(self, card: Card, least: float) -> float:
+    async def _choose_scale(self, card: IncidentSpec, least: float) -> float:
         """Return the time scale for both sides. A measured scale is at least `least`, which earlier runs needed."""
         if self._settings.scale is not None:
             return self._settings.scale
-        scale = max(least, float(await asyncio.to_thread(scale_here, card.scenario.core_share)))
+        scale = max(least, float(await asyncio.to_thread(measure_scale, card.scenario.core_share)))
         if scale > 1:
-            self._notify(stretched_times_notice(scale), False)
+            self._notify(scale_notice(scale), False)
         return scale
 
-    async def _warn_if_overloaded(self, slug: str, card: Card, scale: float) -> None:
+    async def _warn_if_overloaded(self, slug: str, card: IncidentSpec, scale: float) -> None:
         """Warn if a pair had unexpected verdicts and the machine's load may be the cause."""
         found = self._view_of(slug).pair
         if found is None or [outcome.verdict for outcome in found] == ["FAIL", "PASS"]:
             return
-        if why := await asyncio.to_thread(busier_since, scale, card.scenario.core_share):
+        if why := await asyncio.to_thread(overload_warning, scale, card.scenario.core_share):
             self._notify(why, True)
 
     async def _run_side(self, side: str, request: RunRequest) -> None:
@@ -316,8 +319,8 @@ class IncidentRuns:
             if self._is_cancelled:
                 await self._close_session(side)
             elif side in self._released_sides:
-                session.ask(GO)
-            async for batch in session.news():
+                session.submit(GO)
+            async for batch in session.updates():
                 run = fold_all(run, batch)
                 self._handle_events(side, batch)
                 self._store_run(request.slug, side, run)
@@ -344,14 +347,14 @@ class IncidentRuns:
             await session.close()
             self._sessions.pop(side, None)
 
-    def _handle_events(self, side: str, batch: tuple[News, ...]) -> None:
+    def _handle_events(self, side: str, batch: tuple[RunUpdate, ...]) -> None:
         for one in batch:
             match one:
-                case Answered(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
+                case CommandResponse(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
                     asked = self._unanswered_commands.pop((side, request))
                     self._notify(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
-                case Judged(outcome=outcome):
-                    again = listed_of(entry(outcome.slug), self._runs_dir)
+                case RunFinished(outcome=outcome):
+                    again = build_catalog_entry(entry(outcome.slug), self._runs_dir)
                     self.know(
                         replace(
                             self.view,
@@ -366,19 +369,19 @@ class IncidentRuns:
             raise UsageError(f"the {variant_name(side)} run is still starting")
         if side not in known.going:
             raise UsageError(f"no {variant_name(side)} run is in progress: press b, c or v to start one")
-        self._unanswered_commands[side, self._sessions[side].ask(text)] = text
+        self._unanswered_commands[side, self._sessions[side].submit(text)] = text
 
     def go(self, side: str) -> None:
         """Start the workload of a waiting run, now or as soon as its processes are ready."""
         self._released_sides.add(side)
         if side in self._sessions:
-            self._sessions[side].ask(GO)
+            self._sessions[side].submit(GO)
 
     def stand(self, *, still: bool) -> None:
         """Freeze or resume all runs whose workload is in progress."""
         for side, run in self.view.runs.items():
             if side in self._sessions and run.phase == "running":
-                self._sessions[side].ask(STAND if still else GO_ON)
+                self._sessions[side].submit(FREEZE if still else RESUME)
 
     def raw(self, side: str, finding: int) -> list[tuple[str, str]]:
         """Return the location and raw text of each record behind a violation."""
@@ -402,12 +405,12 @@ class IncidentRuns:
         await self.end()
 
 
-def usual_s(card: Card, scale: float) -> dict[str, float]:
+def typical_durations_s(card: IncidentSpec, scale: float) -> dict[str, float]:
     """Return each side's typical workload duration at `scale`, where the spec records one."""
     return {side: about_s * scale for side, about_s in zip(SIDES, card.scenario.usual_s, strict=True) if about_s}
 
 
-def _implemented_spec(slug: str) -> Card:
+def _implemented_spec(slug: str) -> IncidentSpec:
     found = entry(slug)
     if found.card is None:
         raise UsageError(found.wrong or "this incident is not implemented yet")
@@ -420,16 +423,16 @@ def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
         found = entry(params.slug)
         if found.card is None:
             raise UsageError(f"{run_dir} is a run of {params.slug}, which is not implemented in this version")
-        return card_of(found), params.variant, fold_all(RunView(), told_of(found.card, run_dir))
+        return build_incident_card(found), params.variant, fold_all(RunView(), load_updates(found.card, run_dir))
     except RecordsBroken as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
 
 
-def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
+def build_catalog_entry(found: Entry, runs: Path, *, read: bool = True) -> CatalogEntry:
     """Build a catalog entry. `read` is false if the spec and the stored runs have not been read yet."""
     row = found.row
     last = last_runs(runs, found.row.slug) if found.card is not None else {}
-    return Listed(
+    return CatalogEntry(
         row.n,
         row.slug,
         row.family,
@@ -442,11 +445,11 @@ def listed_of(found: Entry, runs: Path, *, read: bool = True) -> Listed:
     )
 
 
-def card_of(found: Entry) -> IncidentCard:
+def build_incident_card(found: Entry) -> IncidentCard:
     row = found.row
     card = found.card
     if card is None:
-        return IncidentCard(row.slug, row.n, found.title, False, parts_of_row(row), wrong=found.wrong)
+        return IncidentCard(row.slug, row.n, found.title, False, report_row_sections(row), wrong=found.wrong)
     toggles = tuple(
         Toggle(one.name, one.values, one.broken, one.canonical, one.hot, one.help, one.formerly, one.late)
         for one in card.toggle
@@ -456,17 +459,19 @@ def card_of(found: Entry) -> IncidentCard:
         row.n,
         found.title,
         True,
-        parts_of_card(card),
+        spec_sections(card),
         toggles,
         lesson=" ".join(card.drill.lesson.split()),
         mistake=card.drill.right,
         window=card.window.what if card.window is not None else "",
         alone=card.scenario.alone,
         watch=tuple(seen.what for seen in card.observable),
-        deeds=tuple(dict.fromkeys(step.do for step in card.fault if holds(step.when, card.toggles("broken")))),
-        questions=questions(card),
+        deeds=tuple(
+            dict.fromkeys(step.do for step in card.fault if condition_holds(step.when, card.variant_settings("broken")))
+        ),
+        questions=build_questions(card),
         happened=card.seed.real_world,
         demo=card.demo,
         rule=card.verdict.bad,
-        cure=least_cure(row.slug),
+        cure=load_minimal_fix(row.slug),
     )

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import IncidentView, Listed
+from tui.modes.incidents.view import CatalogEntry, IncidentView
 from tui.shell import reducer as r
 from tui.shell.store import Store
 from tui.state import Prompt, hints
@@ -44,7 +44,7 @@ class IncidentSearch:
         self._store.act(r.PromptOpened(replace(typed, preview=hints(_preview_text(typed.value, found)))))
 
 
-def _matches(line: Listed, words: list[str]) -> bool:
+def _matches(line: CatalogEntry, words: list[str]) -> bool:
     text = f"{line.n:02} {line.slug} {line.family} {line.title} {line.mechanism}".lower()
     return all(word in text for word in words)
 

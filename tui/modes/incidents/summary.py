@@ -10,7 +10,7 @@ from tui.modes.incidents.view import SIDES, IncidentView
 def quit_sentence(view: IncidentView) -> str:
     """Describe the runs that quitting would stop, or return "" if there are none."""
     running = view.running
-    if running is None or running.leaves:
+    if running is None or running.is_shutting_down:
         return ""
     sides = (*running.going, *running.waiting)
     which = "Both runs" if len(sides) > 1 else f"The {variant_name(sides[0])} run"

@@ -17,7 +17,7 @@ _SCALE_WITHOUT_SHARE = 4
 _SCALE_MAX = 8
 
 
-def late_ms() -> float:
+def measure_wakeup_latency_ms() -> float:
     """Measure the worst wake-up latency of `SLEEP_SAMPLES` short sleeps."""
     return 1_000 * max(_slept_s() - 0.001 for _ in range(SLEEP_SAMPLES))
 
@@ -42,29 +42,29 @@ def incident_scale(late_ms: float) -> int:
     return next((scale for scale in (1, 2, 4, 8) if late_ms <= 20.0 * scale), 16)
 
 
-def scale_here(share_needed: float = 0.0) -> int:
+def measure_scale(share_needed: float = 0.0) -> int:
     """Measure the load and return the scale to use. `share_needed` is each process's core share at scale 1."""
-    return scale_for(late_ms(), core_share(), share_needed)
+    return scale_for(measure_wakeup_latency_ms(), core_share(), share_needed)
 
 
-def scale_needed_here(share_needed: float = 0.0) -> int:
-    """Like `scale_here`, but not capped at 8, for checking whether an already large scale is enough."""
-    return scale_needed(late_ms(), core_share(), share_needed)
+def measure_uncapped_scale(share_needed: float = 0.0) -> int:
+    """Like `measure_scale`, but not capped at 8, for checking whether an already large scale is enough."""
+    return scale_needed(measure_wakeup_latency_ms(), core_share(), share_needed)
 
 
-def slower(scale: float) -> float:
+def retry_scale(scale: float) -> float:
     """Return the scale for retrying a run that timed out at `scale`."""
     return min(_SCALE_MAX, 2 * scale)
 
 
-def stretched_times_notice(scale: float) -> str:
+def scale_notice(scale: float) -> str:
     """Return the notice for an automatically increased scale."""
     return f"this machine is busy: running with --scale {scale:g} (longer timeouts)"
 
 
-def busier_since(scale: float, share_needed: float = 0.0) -> str:
+def overload_warning(scale: float, share_needed: float = 0.0) -> str:
     """Return a warning if the current load needs more than `scale`, else ""."""
-    wanted = scale_here(share_needed)
+    wanted = measure_scale(share_needed)
     return f"high CPU load may have affected this run: retry, or use --scale {wanted}" if wanted > scale else ""
 
 

@@ -13,8 +13,8 @@ import msgspec
 from scenarios.card.demo import Demo
 from scenarios.card.questions import Questions
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.watch.differences import Differences, differences, struck
-from scenarios.watch.messages import HAPPENED, NOTHING
+from scenarios.watch.differences import Differences, bad_in_both_runs, compare_runs
+from scenarios.watch.messages import AS_PLANNED, NO_FAULT
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import ModeView
@@ -22,10 +22,10 @@ from tui.state import ModeView
 SIDES = ("broken", "canonical")
 EXPECTED = {"broken": "FAIL", "canonical": "PASS"}  # verdicts of a pair that reproduces the incident and its fix
 COMPARISON_PANE = 6  # position on the run screen; panes 1 and 2 are the run panels
-START_AND_VERDICT_S = 1.5  # typical overhead of starting servers and processes and running the oracle
+RUN_OVERHEAD_S = 1.5  # typical overhead of starting servers and processes and running the oracle
 
 
-class Listed(msgspec.Struct, frozen=True):
+class CatalogEntry(msgspec.Struct, frozen=True):
     """An entry in the incident catalog.
 
     Attributes:
@@ -101,7 +101,7 @@ class IncidentCard(msgspec.Struct, frozen=True):
             f"{toggle.name}={toggle.canonical}" for toggle in self.toggles if toggle.broken != toggle.canonical
         )
 
-    def missing_cure(self, shown: Outcome) -> list[str]:
+    def missing_fix(self, shown: Outcome) -> list[str]:
         """Return the settings of the minimal fix that a run lacked."""
         had = {f"{name}={value}" for name, value in shown.toggles.items()}
         return [setting for setting in self.cure if setting not in had]
@@ -139,7 +139,7 @@ class IncidentView(ModeView, frozen=True):
         as_card: The violation count of the latest broken run with default settings.
     """
 
-    listed: tuple[Listed, ...] = ()
+    listed: tuple[CatalogEntry, ...] = ()
     card: IncidentCard | None = None
     runs: dict[str, RunView] = {}
     going: tuple[str, ...] = ()
@@ -162,13 +162,13 @@ class IncidentView(ModeView, frozen=True):
         """Whether a run of this incident is in progress or queued."""
         return bool(self.going or self.waiting)
 
-    def goes_on(self, side: str) -> bool:
+    def accepts_commands(self, side: str) -> bool:
         """Return whether a side's run accepts commands. It stops accepting them when its workload ends."""
         run = self.runs.get(side)
         return side in self.going and not (run is not None and (run.over or run.phase == "ending"))
 
     @property
-    def leaves(self) -> bool:
+    def is_shutting_down(self) -> bool:
         """Whether all active runs have finished and are only shutting down."""
         return (
             bool(self.going)
@@ -192,31 +192,33 @@ class IncidentView(ModeView, frozen=True):
         each = [self.expected_s.get(side, 0.0) for side in SIDES]
         if self.card is None or not all(each):
             return 0.0
-        return sum(each) + len(each) * START_AND_VERDICT_S if self.card.alone else max(each) + START_AND_VERDICT_S
+        return sum(each) + len(each) * RUN_OVERHEAD_S if self.card.alone else max(each) + RUN_OVERHEAD_S
 
     def left_s(self, side: str) -> float:
         """Return a side's expected remaining time, or 0 if unknown."""
         run = self.runs.get(side)
         return max(
-            0.0, self.expected_s.get(side, 0.0) - (run.worked_s if run is not None and side in self.going else 0.0)
+            0.0,
+            self.expected_s.get(side, 0.0)
+            - (run.workload_elapsed_s if run is not None and side in self.going else 0.0),
         )
 
     @property
-    def deeds_to_repeat(self) -> tuple[str, ...] | None:
+    def answers_to_repeat(self) -> tuple[str, ...] | None:
         """The manual broken run's answers to repeat on both sides, or None to use the spec's faults.
 
         Skipping every fault is not repeated, because comparing two healthy runs shows nothing.
         """
         run = self.runs.get("broken")
         answers = run.answers if run is not None else ()
-        return None if {*answers} in (set(), {HAPPENED}, {NOTHING}) else answers
+        return None if {*answers} in (set(), {AS_PLANNED}, {NO_FAULT}) else answers
 
     @property
     def running(self) -> IncidentView | None:
         """The view of the running incident, selected or not."""
         return self if self.busy else self.elsewhere
 
-    def earlier(self, side: str) -> bool:
+    def is_from_earlier_session(self, side: str) -> bool:
         """Return whether a side's displayed run is from an earlier session."""
         run = self.runs.get(side)
         return run is not None and run.opened is not None and run.opened.run_dir not in self.ours
@@ -229,10 +231,10 @@ class IncidentView(ModeView, frozen=True):
             broken is None
             or canonical is None
             or self.card is None
-            or self.earlier("broken") != self.earlier("canonical")
+            or self.is_from_earlier_session("broken") != self.is_from_earlier_session("canonical")
         ):
             return None
-        if len({{*self.runs[side].answers} == {NOTHING} for side in SIDES}) > 1:
+        if len({{*self.runs[side].answers} == {NO_FAULT} for side in SIDES}) > 1:
             return None  # only one run skipped its faults
         return None if self.card.why_not_comparable(broken, canonical) else (broken, canonical)
 
@@ -240,11 +242,13 @@ class IncidentView(ModeView, frozen=True):
     def mixed(self) -> bool:
         """Whether the displayed runs differ in seed or time scale, or only one is from this session."""
         shown = {side: run.opened for side, run in self.runs.items() if run.opened is not None}
-        return len({(opened.seed, opened.scale, self.earlier(side)) for side, opened in shown.items()}) > 1
+        return (
+            len({(opened.seed, opened.scale, self.is_from_earlier_session(side)) for side, opened in shown.items()}) > 1
+        )
 
     def settings(self, side: str) -> dict[str, str]:
         """Return the settings of a side's active run, or else of its next run."""
-        if self.goes_on(side) and side in self.runs and self.runs[side].toggles:
+        if self.accepts_commands(side) and side in self.runs and self.runs[side].toggles:
             return self.runs[side].toggles
         return {
             toggle.name: self.chosen.get(side, {}).get(toggle.name, getattr(toggle, side)) for toggle in self.toggles
@@ -252,7 +256,7 @@ class IncidentView(ModeView, frozen=True):
 
     def next_values(self, toggle: Toggle, side: str) -> tuple[str, ...]:
         """Return the values that `t` cycles through. The fixed value comes next after another value was tried."""
-        tried = "" if self.goes_on(side) else self.shown_settings(side).get(toggle.name, "")
+        tried = "" if self.accepts_commands(side) else self.shown_settings(side).get(toggle.name, "")
         return toggle.following(self.settings(side).get(toggle.name, toggle.broken), tried)
 
     def shown_settings(self, side: str) -> dict[str, str]:
@@ -285,11 +289,11 @@ class IncidentView(ModeView, frozen=True):
         seeds = (
             run.opened.seed
             for side in compared
-            if (run := self.runs.get(side)) and run.opened and not self.earlier(side)
+            if (run := self.runs.get(side)) and run.opened and not self.is_from_earlier_session(side)
         )
         return next(seeds, 0)
 
-    def cure_begun(self, side: str, toggle: str) -> dict[str, str]:
+    def manual_partial_fix(self, side: str, toggle: str) -> dict[str, str]:
         """Return the parts of the fix that a manual run had, to carry over when `toggle` is also part of the fix."""
         run = self.runs.get(side)
         cure = dict(setting.split("=", 1) for setting in self.card.cure) if self.card is not None else {}
@@ -297,7 +301,7 @@ class IncidentView(ModeView, frozen=True):
             return {}
         return {name: value for name, value in cure.items() if run.toggles.get(name) == value}
 
-    def set_late(self, run: RunView) -> tuple[str, str]:
+    def late_fix(self, run: RunView) -> tuple[str, str]:
         """Return a fix that was set mid-run and its limitation: ("ttl=2s", "holds taken before never expire")."""
         set_mid_run = {fault.target for fault in run.faults if fault.do == "set"}
         for toggle in self.toggles:
@@ -324,7 +328,7 @@ class IncidentView(ModeView, frozen=True):
         return self.card, runs, self.differences is None
 
 
-NOTHING_KNOWN = IncidentView()
+EMPTY_INCIDENT_VIEW = IncidentView()
 
 
 def with_differences(view: IncidentView) -> IncidentView:
@@ -339,8 +343,8 @@ def with_differences(view: IncidentView) -> IncidentView:
     if view.pair is None:
         return msgspec.structs.replace(view, differences=None)
     broken, canonical = (view.runs[side] for side in SIDES)
-    alike = struck(broken, canonical)
+    alike = bad_in_both_runs(broken, canonical)
     runs = {side: msgspec.structs.replace(run, struck=alike) for side, run in view.runs.items()}
     return msgspec.structs.replace(
-        view, runs=runs, differences=differences(broken, canonical, view.card.cure if view.card else ())
+        view, runs=runs, differences=compare_runs(broken, canonical, view.card.cure if view.card else ())
     )

@@ -37,7 +37,7 @@ def has_quorum_contact(view: ClusterView, state: NodeState) -> bool:
     return view.nodes[state.node].process == "up" and 0 <= state.quorum_age_us and age <= limit
 
 
-def split(view: ClusterView) -> bool:
+def is_partitioned(view: ClusterView) -> bool:
     """Return whether the network is partitioned into several sides."""
     return len(view.sides) > 1
 
@@ -52,7 +52,7 @@ def state_age_us(view: ClusterView, state: NodeState) -> Micros:
     return max(0, round((view.now_us - state.at_us) * view.plan.pace))
 
 
-def left_us(view: ClusterView, fault: FaultBegan) -> Micros:
+def remaining_us(view: ClusterView, fault: FaultBegan) -> Micros:
     """Return the lab time until a fault expires."""
     return max(0, round((fault.until_us - view.now_us) * view.plan.pace))
 

@@ -22,11 +22,11 @@ from cluster.core.types import NodeId
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.events import CommandDone, Event
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from tui.modes.lab.keys import MENUS, choice_for
-from tui.modes.lab.panes.fault_preview import cut_text, preview, targets
+from tui.modes.lab.panes.fault_preview import partition_command, preview, targets
 from tui.modes.lab.panes.live.nodes import order
-from tui.modes.lab.panes.log_lines import line_moved_to, shown
+from tui.modes.lab.panes.log_lines import filtered_lines, line_moved_to
 from tui.modes.lab.playback import Playback, PlaybackKeys
 from tui.modes.lab.reducer import (
     CursorMoved,
@@ -42,8 +42,8 @@ from tui.modes.lab.summary import lab_status, quit_sentence
 from tui.shell import reducer as r
 from tui.shell.action import SAFE, TAB_GROUP, Action
 from tui.shell.controller import APP_NAME, Click, Context, Controller, QuitNotice, QuitOption
-from tui.shell.keys import refusal
-from tui.shell.prompts import OWN_WORDS, CommandLine, FilterLine, PauseQuestion
+from tui.shell.keys import rejection_message
+from tui.shell.prompts import SHELL_COMMANDS, CommandLine, FilterLine, PausePrompt
 from tui.state import PreviewLine, Prompt, UiState, hints
 
 # Panes that list the log, and screens on which nothing else is scrolled.
@@ -61,7 +61,7 @@ class LabController(Controller):
         store = context.store
         dashboard = context.dashboard
         self._last = ""  # the command that `.` repeats
-        self._pause = PauseQuestion(store, "pause", self.ask)
+        self._pause = PausePrompt(store, "pause", self.ask)
         self._line = CommandLine(
             store,
             dashboard,
@@ -97,7 +97,7 @@ class LabController(Controller):
 
     @property
     def _roster(self) -> Roster:
-        return roster_of(self._store.view)
+        return build_roster(self._store.view)
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
@@ -160,7 +160,7 @@ class LabController(Controller):
                 self.ask(action.text.format(T=hit))
 
     def _arm(self) -> None:
-        self._store.act(r.SwitchTurned("armed"))
+        self._store.act(r.FlagToggled("armed"))
         self._dashboard.say("armed" if self._store.ui.armed else "disarmed: keys cannot inject faults; press ! to arm")
 
     def move(self, by: int) -> None:
@@ -183,7 +183,7 @@ class LabController(Controller):
 
     def _choose_line(self, by: int) -> None:
         ui = self._store.ui
-        self._store.act(LineChosen(line_moved_to(shown(self._store.view, ui), ui, by)))
+        self._store.act(LineChosen(line_moved_to(filtered_lines(self._store.view, ui), ui, by)))
 
     def _chosen_fault(self) -> int:
         listed = self._faults_in_order()
@@ -278,13 +278,13 @@ class LabController(Controller):
     def ask(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         try:
-            asked = weighed(text, self._roster)
+            asked = check_command(text, self._roster)
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
             return
         ui = self._store.ui
         if ui.observer or (not ui.armed and asked.danger != SAFE):
-            self._dashboard.say(refusal(ui), bad=True)
+            self._dashboard.say(rejection_message(ui), bad=True)
         elif asked.sentence:
             self._dashboard.confirm(asked.text, asked.sentence, asked.typed, partial(self.send, asked.text))
         else:
@@ -299,7 +299,7 @@ class LabController(Controller):
 
     def _propose_cut(self) -> None:
         try:
-            text = cut_text(self._store.ui, self._roster)
+            text = partition_command(self._store.ui, self._roster)
             sides = preview(text, self._roster)
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
@@ -331,7 +331,7 @@ class LabController(Controller):
     def _explained(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
-            return hints("  ".join(OWN_WORDS))
+            return hints("  ".join(SHELL_COMMANDS))
         roster = self._roster
         offers = [line[len(text) - len(_last_word(text)) :] for line in self._offers(text)]
         lines = hints("  ".join(offers)) if offers else ()
@@ -359,7 +359,7 @@ class CheckedCommand(NamedTuple):
     typed: str = ""
 
 
-def weighed(text: str, roster: Roster) -> CheckedCommand:
+def check_command(text: str, roster: Roster) -> CheckedCommand:
     """Parse a command and determine the confirmation it needs. Raise `UsageError` if it is invalid."""
     command = parse(text)
     danger = BY_NAME[command.verb].danger

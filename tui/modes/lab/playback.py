@@ -10,7 +10,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from cluster.telemetry.chapters import Hits, Position
+from cluster.telemetry.chapters import Position, SearchMatches
 from cluster.telemetry.view import ClusterView, LogLine
 from tui.modes.lab.panes.log_lines import line_filter
 from tui.shell.store import Store
@@ -24,9 +24,9 @@ SEARCHED_AT_ONCE_S = 0.04  # the longest that a search may delay a key press
 class Search(Protocol):
     """An incremental search of a recording."""
 
-    hits: Hits
+    hits: SearchMatches
 
-    def go_on(self, for_s: float, /) -> Hits: ...
+    def advance(self, for_s: float, /) -> SearchMatches: ...
 
 
 class Playback(Protocol):
@@ -53,7 +53,7 @@ class Playback(Protocol):
         """The current position and the chapters."""
 
     @property
-    def told(self) -> str:
+    def current_event_text(self) -> str:
         """A description of the newest event in the view."""
 
 
@@ -81,12 +81,12 @@ class PlaybackKeys:
             case "line-on" | "line-back":
                 wanted = line_filter(self._store.view, self._store.ui)
                 self._store.jump(playback.step_line(1 if name == "line-on" else -1, wanted))
-                told = playback.told
+                told = playback.current_event_text
             case "chapter-on" | "chapter-back":
                 self._store.jump(playback.step_chapter(1 if name == "chapter-on" else -1))
             case "step-on" | "step-back":
                 self._store.jump(playback.step(1 if name == "step-on" else -1))
-                told = playback.told
+                told = playback.current_event_text
             case "second-on" | "second-back":
                 by_us = SECOND_US if name == "second-on" else -SECOND_US
                 self._store.jump(playback.seek(playback.position_us + by_us))
@@ -121,7 +121,7 @@ class PlaybackKeys:
     def follow(self) -> bool:
         """Advance the search and pause at the end. Call this periodically; it returns whether to repaint."""
         plays = self._playback.playing
-        self.rest_at_end()
+        self.pause_at_end()
         return self._continue_search() or plays
 
     def _continue_search(self) -> bool:
@@ -132,10 +132,10 @@ class PlaybackKeys:
             self._search = self._playback.search(line_filter(self._store.view, ui)) if ui.filter.split() else None
         if self._search is None or self._search.hits.whole:
             return changed
-        self._search.go_on(SEARCHED_AT_ONCE_S)
+        self._search.advance(SEARCHED_AT_ONCE_S)
         return True
 
-    def rest_at_end(self) -> None:
+    def pause_at_end(self) -> None:
         """Pause at the end of the recording. Seek there too, because the clock can arrive before the last event."""
         playback = self._playback
         if playback.playing and playback.position_us >= playback.length_us:

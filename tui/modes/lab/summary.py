@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from cluster.telemetry.presence import ends_when_seat_leaves
-from cluster.telemetry.quorum import present_leader
+from cluster.telemetry.presence import stops_on_detach
+from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.state import UiState
@@ -12,16 +12,14 @@ from tui.widgets.drawing.spans import count
 
 def lab_ends(view: ClusterView, ui: UiState, seat: str) -> bool:
     """Return whether the running lab stops when this client detaches."""
-    return (
-        ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and ends_when_seat_leaves(view, seat)
-    )
+    return ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and stops_on_detach(view, seat)
 
 
 def quit_sentence(view: ClusterView, ui: UiState, seat: str) -> str:
     """Describe the lab that quitting would stop, or return "" if it would keep running."""
     if view.lab is None or not lab_ends(view, ui, seat):
         return ""
-    minutes, seconds = divmod((view.heard_us - view.lab.at_us) // 1_000_000, 60)
+    minutes, seconds = divmod((view.latest_event_us - view.lab.at_us) // 1_000_000, 60)
     faults = count(len(view.faults), "fault") if view.faults else "no faults"
     recording = "recorded" if ui.of(LabState).recording else "not recorded"
     return f"The lab will stop: {count(len(view.nodes), 'node')}, uptime {minutes}:{seconds:02}, {faults}, {recording}."
@@ -30,6 +28,6 @@ def quit_sentence(view: ClusterView, ui: UiState, seat: str) -> str:
 def lab_status(view: ClusterView) -> str:
     if view.lab is None:
         return ""
-    leader = present_leader(view)
+    leader = current_leader(view)
     who = "frozen" if view.frozen else f"leader {leader.node}" if leader is not None else "no leader"
     return f"{who}, {count(len(view.faults), 'fault')}" if view.faults else who

@@ -12,7 +12,7 @@ from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.pilot import EFFECT_WITHIN_S, START_WITHIN_S, Latencies, environment, press
 from tui.tools.bench.process_tree import DashboardProcesses, percent
 from tui.tools.bench.screen import Screen
-from tui.tools.bench.terminal import Sight, Terminal
+from tui.tools.bench.terminal import ScreenCondition, Terminal
 
 SETTLE_S = 1.0
 THINK_S = 0.2
@@ -47,33 +47,35 @@ def measure_time_screen(
     terminal = Terminal(command, environment(), *size)
     try:
         if terminal.until(_is_frozen, START_WITHIN_S) is None:
-            title = " ".join(terminal.look().row(0).split())
+            title = " ".join(terminal.current_screen().row(0).split())
             raise EnvironmentFailed(f"the debugger did not start within {START_WITHIN_S:.0f} s: {title[:300]}")
         processes = DashboardProcesses(terminal.pid)
         cpu: dict[str, dict[str, float]] = {}
         keys: Latencies = {}
         terminal.type(" ")
-        terminal.rest(SETTLE_S)
+        terminal.read_for(SETTLE_S)
         before = processes.usage()
-        terminal.rest(for_s)
+        terminal.read_for(for_s)
         cpu["4 time"] = percent(before, processes.usage())
         if terminal.until(_is_frozen, START_WITHIN_S) is None:
             raise EnvironmentFailed("the cluster did not freeze again after the measurement")
-        terminal.rest(SETTLE_S)  # let the cursor move to the point where the cluster froze
+        terminal.read_for(SETTLE_S)  # let the cursor move to the point where the cluster froze
         # Go to the first election, because some keys have no effect at either end of the timeline.
         for key in (HOME, *FEW_ROWS * (DOWN,)):
             terminal.type(key)
-            terminal.rest(THINK_S)
+            terminal.read_for(THINK_S)
         for number in range(presses):
             back = number % 2 == 1
             for name, key in (("time: row", UP if back else DOWN), ("time: message", "," if back else ".")):
-                keys.setdefault(name, []).append(press(terminal, key, _moved_from(_selection(terminal.look()))))
-                terminal.rest(THINK_S)
+                keys.setdefault(name, []).append(
+                    press(terminal, key, _moved_from(_selection(terminal.current_screen())))
+                )
+                terminal.read_for(THINK_S)
         arrow = _seek_steady_traffic(terminal)
         before = processes.usage()
         for _ in range(round(for_s * REPEATS_PER_S)):
             terminal.type(arrow)
-            terminal.rest(1 / REPEATS_PER_S)
+            terminal.read_for(1 / REPEATS_PER_S)
         cpu[KEY_HELD] = percent(before, processes.usage())
         return cpu, keys
     finally:
@@ -87,7 +89,7 @@ def _seek_steady_traffic(terminal: Terminal) -> str:
     These rows are collapsed, and are expanded here, unless the cluster froze in the middle of the traffic.
     """
     terminal.type(END)
-    terminal.rest(THINK_S)  # the screen may still show an earlier collapsed row as selected
+    terminal.read_for(THINK_S)  # the screen may still show an earlier collapsed row as selected
     if terminal.until(_on_collapsed_row, 2 * THINK_S) is None:
         return UP
     terminal.type(ENTER)
@@ -104,7 +106,7 @@ def _is_frozen(screen: Screen) -> bool:
     return "live cluster: FROZEN" in screen.row(0)
 
 
-def _moved_from(here: tuple[str, str]) -> Sight:
+def _moved_from(here: tuple[str, str]) -> ScreenCondition:
     return lambda screen: _selection(screen) != here
 
 

@@ -8,11 +8,11 @@ from typing import Any
 
 import msgspec
 
-REGISTER = ("read", "read", "write", "cas")
-GROWING = ("get", "get", "put", "append", "append", "append")
+REGISTER_OPERATIONS = ("read", "read", "write", "cas")
+APPEND_OPERATIONS = ("get", "get", "put", "append", "append", "append")
 
 
-class Load(msgspec.Struct, frozen=True):
+class HistorySpec(msgspec.Struct, frozen=True):
     """The shape of a generated history.
 
     Attributes:
@@ -33,7 +33,7 @@ class Load(msgspec.Struct, frozen=True):
 class _Key:
     """One key and its clients. Each operation takes effect atomically between its invocation and its response."""
 
-    def __init__(self, load: Load, key: int, rng: random.Random) -> None:
+    def __init__(self, load: HistorySpec, key: int, rng: random.Random) -> None:
         self._load = load
         self._name = f"k{key}"
         self._rng = rng
@@ -97,12 +97,12 @@ class _Key:
         return record
 
 
-def drawn(load: Load, seed: int) -> str:
+def generate_history(load: HistorySpec, seed: int) -> str:
     """Generate a history as JSON lines."""
     return "".join(msgspec.json.encode(record).decode() + "\n" for record in _records(load, random.Random(seed)))
 
 
-def _records(load: Load, rng: random.Random) -> Iterator[dict[str, Any]]:
+def _records(load: HistorySpec, rng: random.Random) -> Iterator[dict[str, Any]]:
     keys = [_Key(load, key, rng) for key in range(load.keys)]
     while keys:
         key = rng.choice(keys)
@@ -129,7 +129,7 @@ def concurrent_history(operations: int, seed: int) -> str:
     return "".join(msgspec.json.encode(record).decode() + "\n" for record in (*begun, *ended))
 
 
-def with_late_false_read(history: str) -> str:
+def with_late_stale_read(history: str) -> str:
     """Corrupt a register history, so that a read near the end returns the long-overwritten first write."""
     lines = history.splitlines(keepends=True)
     old = next(record["value"] for line in lines if (record := msgspec.json.decode(line))["f"] == "write")

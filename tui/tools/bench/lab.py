@@ -15,7 +15,7 @@ from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 
-MessageReceiver = Callable[[Event], None]
+EventListener = Callable[[Event], None]
 
 
 class BenchLab:
@@ -25,7 +25,7 @@ class BenchLab:
         self._session = session
         self.view: ClusterView = session.initial
         self._view_changed = asyncio.Event()
-        self._listener: MessageReceiver = lambda event: None
+        self._listener: EventListener = lambda event: None
         self._receiver = tasks.create_task(self._receive_events())
 
     @classmethod
@@ -39,11 +39,11 @@ class BenchLab:
             self.view = fold_all(self.view, batch)
             self._view_changed.set()
 
-    def listen(self, on_event: MessageReceiver) -> None:
+    def listen(self, on_event: EventListener) -> None:
         """Pass each later event to a callback, before it is folded into `view`."""
         self._listener = on_event
 
-    async def order(self, text: str) -> None:
+    async def submit(self, text: str) -> None:
         await self._session.submit(text)
 
     async def until(self, holds: Callable[[ClusterView], bool], what: str, within_s: float) -> None:

@@ -13,7 +13,7 @@ from cluster.runtime.platform import cpu_model, describe_system
 LIBRARIES = ("textual", "rich", "msgspec", "psutil", "uvloop")
 
 
-def machine() -> dict[str, Any]:
+def describe_machine() -> dict[str, Any]:
     """Return the CPU, operating system, Python and library versions, and the current load average."""
     return {
         "cpu": cpu_model(),

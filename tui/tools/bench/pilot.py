@@ -15,7 +15,7 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.screen import Screen
-from tui.tools.bench.terminal import Sight, Terminal
+from tui.tools.bench.terminal import ScreenCondition, Terminal
 
 START_WITHIN_S = 30.0
 EFFECT_WITHIN_S = 3.0
@@ -28,7 +28,7 @@ _BRACKETS = re.compile(r"\[([^\] ]*)\]")
 _CURSOR = re.compile(r"▸.\s+(n\d+)\b")
 
 
-class Start(msgspec.Struct, frozen=True):
+class StartupTimes(msgspec.Struct, frozen=True):
     """Milliseconds from launch until the screen shows the first frame, a leader, and all nodes running."""
 
     painted_ms: float
@@ -44,11 +44,11 @@ class Pilot:
         command = [sys.executable, "-P", "-m", "tui", "live", "--nodes", str(nodes), "--voters", str(voters)]
         self.terminal = Terminal(command, environment(), columns, lines)
 
-    def start(self) -> Start:
+    def start(self) -> StartupTimes:
         """Wait for the dashboard to be ready. On a timeout, raise `EnvironmentFailed` with the screen's text."""
-        conditions: dict[str, Sight] = {
+        conditions: dict[str, ScreenCondition] = {
             "its first frame": lambda screen: any("NODES" in row for row in screen.rows),
-            "a leader": lambda screen: "★" in pulse(screen),
+            "a leader": lambda screen: "★" in node_glyphs(screen),
             "all nodes": self._ready,
         }
         seen_s: dict[str, float] = {}
@@ -60,28 +60,28 @@ class Pilot:
 
         if self.terminal.until(all_seen, START_WITHIN_S) is None:
             missing = next(what for what in conditions if what not in seen_s)
-            screen_text = " ".join(" ".join(self.terminal.look().rows).split())
+            screen_text = " ".join(" ".join(self.terminal.current_screen().rows).split())
             self.terminal.close()
             raise EnvironmentFailed(
                 f"the dashboard did not show {missing} within {START_WITHIN_S:.0f} s: {screen_text[:300]}"
             )
-        return Start(*(1_000 * (seen_s[what] - self.terminal.began_s) for what in conditions))
+        return StartupTimes(*(1_000 * (seen_s[what] - self.terminal.began_s) for what in conditions))
 
     def _ready(self, screen: Screen) -> bool:
         """Return whether the screen shows all nodes running and a leader."""
-        strip = pulse(screen)
+        strip = node_glyphs(screen)
         return len(strip) == self._nodes and "★" in strip and not set(strip) & set("◌✖‖")
 
-    def press(self, keys: str, sight: Sight) -> float | None:
+    def press(self, keys: str, sight: ScreenCondition) -> float | None:
         return press(self.terminal, keys, sight)
 
-    def leave(self) -> None:
+    def quit(self) -> None:
         """Quit with the keyboard. The second `q` confirms."""
         self.terminal.type("qq")
         self.terminal.close()
 
 
-def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
+def press(terminal: Terminal, keys: str, sight: ScreenCondition) -> float | None:
     """Type `keys`, and return the ms from the last key until `sight` holds, or None on a timeout.
 
     An escape sequence counts as one key. Raises `EnvironmentFailed` if `sight` already holds before the last key
@@ -90,7 +90,7 @@ def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
     *first, last = [keys] if keys.startswith("\x1b") else list(keys)
     for key in first:
         terminal.type(key)
-        terminal.rest(TYPE_S)
+        terminal.read_for(TYPE_S)
     if terminal.until(lambda screen: not sight(screen), START_WITHIN_S) is None:
         raise EnvironmentFailed(
             f"the expected effect of {keys!r} is already on the screen, so its latency cannot be measured"
@@ -100,12 +100,12 @@ def press(terminal: Terminal, keys: str, sight: Sight) -> float | None:
     return None if at_s is None else 1_000 * (at_s - pressed_s)
 
 
-def pulse(screen: Screen) -> str:
+def node_glyphs(screen: Screen) -> str:
     """Return the node glyphs of the status strip, which are in brackets in the second row."""
     return "".join(_BRACKETS.findall(screen.row(1)))
 
 
-def cursor(screen: Screen) -> str:
+def selected_node(screen: Screen) -> str:
     """Return the selected node in the node table, or "" if none is visible."""
     found = next(filter(None, (_CURSOR.search(row) for row in screen.rows)), None)
     return found.group(1) if found else ""

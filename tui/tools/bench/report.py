@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 # Prints a progress line to standard error while a benchmark runs.
-Tell = Callable[[str], None]
+Progress = Callable[[str], None]
 
 
 class Target(msgspec.Struct, frozen=True):

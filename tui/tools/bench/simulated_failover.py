@@ -14,15 +14,15 @@ from cluster.sim.setup import Setup
 from cluster.sim.world import World
 
 # Election timeout ranges in ms, from figure 16 of the Raft paper.
-WIDTHS_MS: Final = ((150, 150), (150, 155), (150, 200), (150, 300), (12, 24))
+TIMEOUT_RANGES_MS: Final = ((150, 150), (150, 155), (150, 200), (150, 300), (12, 24))
 SETTLED_US: Final[Micros] = 2 * SECOND
 # With a fixed election timeout, split votes can repeat indefinitely.
-GIVEN_UP_US: Final[Micros] = 30 * SECOND
+FAILOVER_MAX_US: Final[Micros] = 30 * SECOND
 STEPS_MAX: Final = 5_000_000
 
 
 def failover_us(loss: str, width_ms: tuple[int, int], seed: int, nodes: int) -> Micros:
-    """Return the time from the leader's `loss` ("crash" or "pause") to the next leader, at most `GIVEN_UP_US`."""
+    """Return the time from the leader's `loss` ("crash" or "pause") to the next leader, at most `FAILOVER_MAX_US`."""
     least, most = (bound * MS for bound in width_ms)
     at_us = SETTLED_US + random.Random(seed).randrange(least)
     schedule = (f"at {at_us / SECOND:.6f} {loss} leader for 60s",)
@@ -40,12 +40,12 @@ def failover_us(loss: str, width_ms: tuple[int, int], seed: int, nodes: int) -> 
     )
     world.begin()
     for _ in range(STEPS_MAX):
-        if any(world.played):
+        if any(world.faults_applied):
             break
         world.run(1)  # a larger batch of steps could run past the next election
     assert world.leader() is None, "the previous leader is crashed or paused"
     for _ in range(STEPS_MAX):
         world.run(1)
-        if world.leader() is not None or world.now - at_us > GIVEN_UP_US:
+        if world.leader() is not None or world.now - at_us > FAILOVER_MAX_US:
             break
-    return min(world.now - at_us, GIVEN_UP_US)
+    return min(world.now - at_us, FAILOVER_MAX_US)

@@ -24,7 +24,7 @@ from tui.tools.bench.screen import Screen
 _READ_BYTES = 65_536
 _END_WITHIN_S = 8.0
 
-Sight = Callable[[Screen], bool]
+ScreenCondition = Callable[[Screen], bool]
 
 
 class Terminal:
@@ -53,7 +53,7 @@ class Terminal:
         return self._process.pid
 
     @property
-    def over(self) -> bool:
+    def has_exited(self) -> bool:
         """Whether the program has exited."""
         return self._process.poll() is not None
 
@@ -63,26 +63,26 @@ class Terminal:
         os.write(self._fd, keys.encode())
         return at_s
 
-    def until(self, sight: Sight, within_s: float) -> float | None:
+    def until(self, sight: ScreenCondition, within_s: float) -> float | None:
         """Wait until `sight` holds, and return the arrival time of the output that caused it.
 
         Returns the current time if it already holds, and None on a timeout or if the program exits.
         """
         deadline_s = time.monotonic() + within_s
         at_s = time.monotonic()
-        while not sight(self.look()):
+        while not sight(self.current_screen()):
             if not self._read(deadline_s):
                 return None
             at_s = time.monotonic()
         return at_s
 
-    def rest(self, for_s: float) -> None:
+    def read_for(self, for_s: float) -> None:
         """Read output for `for_s` seconds. Parsing is deferred until the screen is needed."""
         deadline_s = time.monotonic() + for_s
         while self._read(deadline_s):
             pass
 
-    def look(self) -> Screen:
+    def current_screen(self) -> Screen:
         """Apply all output read so far, and return the screen."""
         unread = self._unread
         self._unread = []
@@ -106,9 +106,9 @@ class Terminal:
     def close(self) -> None:
         """Wait for the program to exit, kill it after a timeout, and close the terminal."""
         deadline_s = time.monotonic() + _END_WITHIN_S
-        while not self.over and time.monotonic() < deadline_s:
-            self.rest(0.05)
-        if not self.over:
+        while not self.has_exited and time.monotonic() < deadline_s:
+            self.read_for(0.05)
+        if not self.has_exited:
             os.killpg(self._process.pid, signal.SIGKILL)  # its lab exits with it
         self._process.wait()
         os.close(self._fd)

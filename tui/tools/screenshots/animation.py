@@ -24,15 +24,15 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from cluster.core.errors import EnvironmentFailed
-from tui.tools.screenshots.svg import needed
+from tui.tools.screenshots.svg import require_package
 
 FPS = 10
 LEADER = "★".encode()  # the first occurrence in the output marks the cluster as ready
-READY_S = 20.0
+READY_TIMEOUT_S = 20.0
 SETTLE_FRAMES = 3  # skipped, so that the first frame, which serves as the still preview, is fully drawn
 HOLD_S = 2.0  # extra time for the last frame before the animation loops
 BURST_S = 0.010  # writes closer together than this form one screen update
-LEAVE_S = 10.0
+EXIT_TIMEOUT_S = 10.0
 # At this size, a DejaVu Sans Mono cell (0.602 × 1.164 em) is 8 pixels wide and slightly more than 15 high.
 FONT_SIZE = 13.289
 CELL = (8, 15)
@@ -97,9 +97,9 @@ def record(
     chunks: list[tuple[float, bytes]] = []
     try:
         while not (chunks and LEADER in chunks[-1][1]):
-            chunks += _read(terminal, began, until_s=READY_S)
-            if time.monotonic() - began > READY_S:
-                raise EnvironmentFailed(f"no leader appeared on screen within {READY_S:.0f} s")
+            chunks += _read(terminal, began, until_s=READY_TIMEOUT_S)
+            if time.monotonic() - began > READY_TIMEOUT_S:
+                raise EnvironmentFailed(f"no leader appeared on screen within {READY_TIMEOUT_S:.0f} s")
         leader_s = chunks[-1][0]
         while (now_s := time.monotonic() - began - leader_s) < seconds:
             while presses and presses[0][0] <= now_s:
@@ -147,15 +147,15 @@ def _read(terminal: int, began: float, until_s: float) -> list[tuple[float, byte
 
 def _wait_for_exit(program: subprocess.Popen[bytes], terminal: int) -> None:
     """Wait for the program to exit. Keep reading its output, because a full terminal buffer would block it."""
-    deadline = time.monotonic() + LEAVE_S
+    deadline = time.monotonic() + EXIT_TIMEOUT_S
     while program.poll() is None:
         if time.monotonic() > deadline:
-            raise EnvironmentFailed(f"faultline did not quit within {LEAVE_S:.0f} s after the recording")
+            raise EnvironmentFailed(f"faultline did not quit within {EXIT_TIMEOUT_S:.0f} s after the recording")
         if select.select([terminal], [], [], 0.1)[0]:
             try:
                 os.read(terminal, 65_536)
             except OSError:  # the program has closed the terminal and is about to exit
-                program.wait(LEAVE_S)
+                program.wait(EXIT_TIMEOUT_S)
 
 
 def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
@@ -171,7 +171,7 @@ def bursts(chunks: Sequence[tuple[float, bytes]]) -> list[tuple[float, bytes]]:
 
 def frames(tape: TerminalRecording) -> Iterator[tuple[Any, int]]:
     """Yield (image, duration in ms) for each frame. Identical consecutive frames are merged."""
-    pyte = needed("pyte")
+    pyte = require_package("pyte")
     screen = pyte.Screen(*tape.size)
     stream = pyte.ByteStream(screen)
     painter = _CellPainter(*tape.size)
@@ -211,7 +211,7 @@ def write_gif(tape: TerminalRecording, path: Path) -> None:
 
 def _build_palette(images: list[Any]) -> Any:
     """Build a palette from a sample of evenly spaced frames."""
-    image_module = needed("PIL.Image")
+    image_module = require_package("PIL.Image")
     chosen = images[:: max(1, len(images) // 6)]
     width, height = chosen[0].size
     sheet = image_module.new("RGB", (width, height * len(chosen)))
@@ -224,9 +224,9 @@ class _CellPainter:
     """Draws terminal cells into `image`, repainting only those that changed."""
 
     def __init__(self, width: int, height: int) -> None:
-        self._draw_module = needed("PIL.ImageDraw")
-        self._image_module = needed("PIL.Image")
-        fonts = needed("PIL.ImageFont")
+        self._draw_module = require_package("PIL.ImageDraw")
+        self._image_module = require_package("PIL.Image")
+        fonts = require_package("PIL.ImageFont")
         try:
             self._fonts = {
                 bold: fonts.truetype(f"DejaVuSansMono{'-Bold' if bold else ''}.ttf", FONT_SIZE)

@@ -14,7 +14,7 @@ from cluster.session.idle import IdleSession
 from cluster.session.protocol import Session
 from cluster.telemetry.view import ClusterView
 from tui.app import DashboardOptions, FaultlineApp
-from tui.modes.debugger.controller import ASKING, DebuggedRun
+from tui.modes.debugger.controller import COMMAND_TASK, DebuggedRun
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.drill.controller import Drill
 from tui.modes.drill.mode import DrillMode
@@ -22,19 +22,19 @@ from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.terminal.snapshot import has_pending_work, render_frame, render_text
-from tui.tools.screenshots.svg import svg_of
+from tui.tools.screenshots.svg import render_svg
 
 _IDLE_TURNS = 2  # a single idle turn can occur between a message and its effect
 
 
-class Picture(NamedTuple):
+class Screenshot(NamedTuple):
     """A screenshot as SVG and as unstyled text."""
 
     svg: str
     text: str
 
 
-async def picture_of_dashboard(
+async def capture_dashboard(
     view: ClusterView,
     size: tuple[int, int],
     keys: Sequence[str] = (),
@@ -45,7 +45,7 @@ async def picture_of_dashboard(
     drill: Drill | None = None,
     debugged: DebuggedRun | None = None,
     title: str = "faultline",
-) -> Picture:
+) -> Screenshot:
     """Capture the dashboard showing `view` at `size` cells, after pressing `keys`.
 
     Args:
@@ -67,7 +67,7 @@ async def picture_of_dashboard(
         for key in keys:
             await pilot.press(key)
             await wait_until_painted(app, pilot)
-        picture = Picture(_svg(app, title), render_text(app))
+        picture = Screenshot(_svg(app, title), render_text(app))
         await session.close()
     if app.complaints:
         raise AssertionError(app.complaints[0])
@@ -86,13 +86,13 @@ async def wait_until_painted(app: FaultlineApp, pilot: Pilot[None]) -> None:
 
 
 def _has_work(app: FaultlineApp) -> bool:
-    is_answering = any(worker.name == ASKING and worker.is_running for worker in app.workers)
+    is_answering = any(worker.name == COMMAND_TASK and worker.is_running for worker in app.workers)
     return app.frame_due or is_answering or has_pending_work(app)
 
 
 def _svg(app: FaultlineApp, title: str) -> str:
     colours = app.get_css_variables()
     update = render_frame(app)
-    return svg_of(
+    return render_svg(
         update, (app.size.width, app.size.height), title, colours["background"].lower(), colours["foreground"].lower()
     )

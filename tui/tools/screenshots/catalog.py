@@ -10,7 +10,7 @@ from typing import NamedTuple
 from cluster.core.types import SECOND, Micros
 from tui.tools.screenshots import moments
 from tui.tools.screenshots.animation import TypedKeys
-from tui.tools.screenshots.moments import Wanted
+from tui.tools.screenshots.moments import Condition
 
 MEDIUM = (120, 36)
 SMALL = (80, 24)
@@ -40,7 +40,7 @@ class Shot(NamedTuple):
     name: str
     run: str
     size: tuple[int, int]
-    wanted: Wanted
+    wanted: Condition
     later_us: Micros = 0
     keys: tuple[str, ...] = ()
 
@@ -85,7 +85,7 @@ SHOTS = (
     Shot("healthy", "calm", MEDIUM, moments.healthy),
     Shot("cut", "cut", MEDIUM, moments.stale_leader),
     Shot("raft", "cut", MEDIUM, moments.doomed_entries, SECOND // 2, ("2",)),
-    Shot("gossip", "faults", MEDIUM, moments.rumour_at_the_cut, SECOND // 2, ("3",)),
+    Shot("gossip", "faults", MEDIUM, moments.rumour_stopped_by_partition, SECOND // 2, ("3",)),
     Shot("faults", "faults", MEDIUM, moments.many_faults, SECOND, ("6",)),
     Shot("small", "cut", SMALL, moments.stale_leader),
     Shot("large", "crowd", LARGE, moments.split_view, 3 * SECOND // 2),
@@ -132,7 +132,7 @@ class DebugShot(NamedTuple):
 DEBUG_SHOT = DebugShot("debug", 4, ("at 1 cut leader,followers.1 | rest for 420ms",), MEDIUM, ("n", "n", "n"))
 
 
-class Film(NamedTuple):
+class Animation(NamedTuple):
     """An animation of `faultline ARGUMENTS`, recorded for `seconds` after the first leader appears."""
 
     name: str
@@ -142,7 +142,7 @@ class Film(NamedTuple):
     seconds: float
 
 
-FILM = Film(
+ANIMATION = Animation(
     "live",
     ("live", "-n", "5", "--rate", "80"),
     MEDIUM,

@@ -15,10 +15,10 @@ from cluster.telemetry.view import EMPTY, ClusterView
 from tui.modes.lab.panes.gossip.beliefs import live_set_count
 from tui.widgets.drawing.node_glyphs import states_of
 
-Wanted = Callable[[ClusterView], bool]
+Condition = Callable[[ClusterView], bool]
 
 
-def view_when(events: Iterable[Event], wanted: Wanted, later_us: Micros = 0) -> ClusterView | None:
+def view_when(events: Iterable[Event], wanted: Condition, later_us: Micros = 0) -> ClusterView | None:
     """Return the view `later_us` after `wanted` first holds, or None if it never holds.
 
     If the recording ends during the delay, return its last view.
@@ -65,7 +65,7 @@ def _committed_term(state: object) -> int:
     return next((run.term for run in reversed(state.log) if run.first_index <= state.commit), 0)  # type: ignore[attr-defined]
 
 
-def rumour_at_the_cut(view: ClusterView) -> bool:
+def rumour_stopped_by_partition(view: ClusterView) -> bool:
     """Check that the latest rumour has reached every running node on one side of a partition, and no others."""
     if len(view.sides) < 2 or not view.rumours:
         return False

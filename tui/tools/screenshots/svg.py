@@ -24,7 +24,7 @@ from cluster.text.escaping import escape_line
 
 FONT = "DejaVu Sans Mono"
 PNG_WIDTH = 2_000
-CELL_LEAST = 12  # minimum cell width in pixels; narrower glyphs run together
+CELL_WIDTH_MIN = 12  # minimum cell width in pixels; narrower glyphs run together
 # Rich spaces lines 1.22 × 20 units apart. A DejaVu Sans Mono cell is 1.164 em high and 0.602 em wide.
 _LINE = 20 * 1.22
 _EM = _LINE / 1.164
@@ -55,18 +55,18 @@ font-size: {_EM:.3f}px; line-height: {{line_height}}px; }}}}
 """
 
 
-def needed(name: str) -> ModuleType:
+def require_package(name: str) -> ModuleType:
     """Import a development package. Raise `EnvironmentFailed` if it is unavailable."""
     try:
         return importlib.import_module(name)
     except (ImportError, OSError) as error:
         remedy = "./faultline test installs them"
-        if extras.way() != extras.CHECKOUT:
+        if extras.install_method() != extras.CHECKOUT:
             remedy += " in a checkout"
         raise EnvironmentFailed(f"screenshots need the development packages ({name}: {error}): {remedy}") from error
 
 
-def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: str, writing: str) -> str:
+def render_svg(screen: RenderableType, size: tuple[int, int], title: str, ground: str, writing: str) -> str:
     """Render a screen as an SVG window. `ground` and `writing` are the background and text colours, as `#rrggbb`."""
     width, height = size
     console = Console(
@@ -92,8 +92,8 @@ def svg_of(screen: RenderableType, size: tuple[int, int], title: str, ground: st
 
 def write(svg: str, columns: int, path: Path) -> None:
     """Write `path`.svg and `path`.png for a screen that is `columns` cells wide."""
-    cairosvg = needed("cairosvg")
+    cairosvg = require_package("cairosvg")
     path.with_suffix(".svg").write_text(svg, encoding="utf-8")
     # Cairo rounds each glyph advance to whole pixels. With a fractional cell width, long text runs would end early.
-    scale = max(CELL_LEAST, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
+    scale = max(CELL_WIDTH_MIN, PNG_WIDTH // (columns + 2)) / (20 * _CELL_ASPECT)
     cairosvg.svg2png(bytestring=svg.encode(), write_to=str(path.with_suffix(".png")), scale=scale)

@@ -12,7 +12,7 @@ from tui.state import Row
 from tui.widgets.drawing.spans import window_around
 
 
-def whole_ones(blocks: Sequence[Sequence[Row]], at: int, height: int) -> range:
+def visible_blocks(blocks: Sequence[Sequence[Row]], at: int, height: int) -> range:
     """Return the indexes of as many complete blocks as fit in `height` rows. Block `at` is always included."""
     windows = (window_around(len(blocks), at, count) for count in range(len(blocks), 0, -1))
     return next((window for window in windows if sum(len(blocks[i]) for i in window) <= height), range(at, at + 1))
@@ -22,7 +22,7 @@ def blocks_around(blocks: Sequence[Sequence[Row]], at: int, height: int, key: st
     """Return the rows of the blocks that fit around block `at`, followed by a count of the hidden ones."""
     if sum(map(len, blocks)) <= height:
         return [*chain(*blocks)]
-    shown = whole_ones(blocks, at, height - 1)
+    shown = visible_blocks(blocks, at, height - 1)
     left = [
         f"{count} more {where}"
         for count, where in ((shown.start, "above"), (len(blocks) - shown.stop, "below"))

@@ -6,8 +6,8 @@ Invariant: a state is shown by shape and letter, never by colour alone, in ASCII
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.last_answer import keeps_last_answer
-from cluster.telemetry.quorum import present_leader
+from cluster.telemetry.last_answer import memoize_last
+from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView, NodeView
 
 # state -> (shape, ASCII shape, letter)
@@ -25,10 +25,10 @@ SHAPES = {
 STATE_NAMES = {state: state for state in SHAPES} | {"stale": "stale leader", "dead": "down"}
 
 
-@keeps_last_answer
+@memoize_last
 def states_of(view: ClusterView) -> dict[NodeId, str]:
     """Return the display state of every node. The process state takes precedence over the role that it reported."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     term = leader.term if leader is not None else 0
     return {name: _state(node, term) for name, node in view.nodes.items()}
 

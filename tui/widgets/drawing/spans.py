@@ -145,7 +145,7 @@ def grouped(number: int) -> str:
     return f"{number:,}".replace(",", " ")
 
 
-def figure(text: str) -> str:
+def group_digits(text: str) -> str:
     """Group the digits of `text` if it is an integer: `2015` becomes `2 015`, and `7.5 s` is unchanged."""
     return grouped(int(text)) if text.isdecimal() else text
 

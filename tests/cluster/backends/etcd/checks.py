@@ -10,7 +10,7 @@ import asyncio
 import sys
 from collections.abc import Awaitable, Callable
 
-from cluster.backends.etcd.port import Compare, Deleted, DeleteRange, Kv, Page, Put, Range, Refused, Wrote
+from cluster.backends.etcd.port import Compare, Deleted, DeleteRange, Kv, Page, Put, PutResult, Range, Refused
 
 
 async def put_get_delete(kv: Kv) -> None:
@@ -39,7 +39,7 @@ async def a_transaction_compares_and_takes_one_branch(kv: Kv) -> None:
     made = await kv.txn((absent,), (Put("d/1", "x"),), (Range("d/1", "d/2"),))
     assert made.succeeded
     (wrote,) = made.steps
-    assert isinstance(wrote, Wrote)
+    assert isinstance(wrote, PutResult)
     held = await kv.get("d/1")
     assert held is not None
     assert held.create_revision == wrote.revision > 0

@@ -38,7 +38,7 @@ class Running:
         for name in self.names:
             self.start(name)
         async with asyncio.timeout(30):
-            await asyncio.gather(*map(self.group.answers, self.names))
+            await asyncio.gather(*map(self.group.wait_ready, self.names))
 
     def start(self, name: str) -> None:
         file = self._folder / f"{name}.spec"
@@ -48,20 +48,20 @@ class Running:
             [sys.executable, "-P", "-m", "cluster.node", str(file)], env=environment, stderr=subprocess.DEVNULL
         )
         self._processes[name] = process
-        self.group.heard(Started(name, process.pid, now_us()))
+        self.group.on_process_report(Started(name, process.pid, now_us()))
 
     def kill(self, name: str) -> None:
         self._processes[name].kill()
         self._processes[name].wait()
-        self.group.heard(Exited(name, self._processes[name].pid, -signal.SIGKILL, now_us()))
+        self.group.on_process_report(Exited(name, self._processes[name].pid, -signal.SIGKILL, now_us()))
 
     def pause(self, name: str) -> None:
         self._processes[name].send_signal(signal.SIGSTOP)
-        self.group.heard(Stopped(name, now_us()))
+        self.group.on_process_report(Stopped(name, now_us()))
 
     def resume(self, name: str) -> None:
         self._processes[name].send_signal(signal.SIGCONT)
-        self.group.heard(Continued(name, now_us()))
+        self.group.on_process_report(Continued(name, now_us()))
 
     async def until(self, holds: Any) -> None:
         async with asyncio.timeout(30):

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from cluster.backends.etcd.port import Compare, KeyValue, Put, Txned, TxnStep, Wrote
-from cluster.core.errors import Undecided
+from cluster.backends.etcd.port import Compare, KeyValue, Put, PutResult, TxnResult, TxnStep
+from cluster.core.errors import OutcomeUnknown
 
 
 @dataclass
-class SmallStore:
+class FakeStore:
     """The responses to the calls in `lose` are lost. `done` says whether those calls took effect."""
 
     keys: dict[str, KeyValue] = field(default_factory=dict)
@@ -21,7 +21,7 @@ class SmallStore:
 
     def _lost(self, call: str) -> None:
         if call in self.lose:
-            raise Undecided(f"{call}: no answer")
+            raise OutcomeUnknown(f"{call}: no answer")
 
     async def get(self, key: str) -> KeyValue | None:
         return self.keys.get(key)
@@ -34,19 +34,19 @@ class SmallStore:
 
     async def txn(
         self, compares: tuple[Compare, ...], then: tuple[TxnStep, ...], otherwise: tuple[TxnStep, ...] = ()
-    ) -> Txned:
+    ) -> TxnResult:
         ((compare,), (put,)) = compares, then
         assert compare == Compare(compare.key, "create", "=", 0)
         assert isinstance(put, Put)
         if "txn" in self.lose and not self.done:
             self._lost("txn")
         if put.key in self.keys:
-            return Txned(False, ())
+            return TxnResult(False, ())
         assert put.lease in self.leases
         self.revision += 1
         self.keys[put.key] = KeyValue(put.key, put.value, self.revision, self.revision, 1, put.lease)
         self._lost("txn")
-        return Txned(True, (Wrote(self.revision),))
+        return TxnResult(True, (PutResult(self.revision),))
 
     async def keep_alive(self, lease: int) -> bool:
         return lease in self.leases

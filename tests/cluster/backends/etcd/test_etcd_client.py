@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.probe import ProbeRequest, ProbeResult, ask
-from tests.cluster.backends.certificates import certificates, until_it_listens
+from cluster.backends.probe import ProbeRequest, ProbeResult, probe_backends
+from tests.cluster.backends.certificates import certificates, wait_until_listening
 from tests.cluster.backends.etcd.checks import CHECKS
 from tests.cluster.backends.etcd.group import ROOT
 from tests.cluster.backends.etcd.guarded import ENCODED, USER, guard_server
@@ -64,7 +64,7 @@ def test_user_and_password_grant_only_the_needed_access(tmp_path: Path) -> None:
     with etcd_running(tmp_path) as url:
         guard_server(url)
         urls = {who: named(url, who) for who in ("", f"{USER}:guessed@", f"{USER}:{ENCODED}@")}
-        found = ask({who: ProbeRequest("etcd", (address,), 1) for who, address in urls.items()})
+        found = probe_backends({who: ProbeRequest("etcd", (address,), 1) for who, address in urls.items()})
     where = named(url).removeprefix("etcd://")
     assert found == {
         "": ProbeResult(
@@ -97,10 +97,12 @@ def test_mutual_tls_checks_both_certificates(tmp_path: Path) -> None:
             "another": f"{url}?cacert={files['cacert']}",
             "plain": named(url).replace("etcds", "etcd"),
         }
-        until_it_listens(url)
+        wait_until_listening(url)
         found = {
             name: finding.refused
-            for name, finding in ask({name: ProbeRequest("etcd", (url,), 1) for name, url in ours.items()}).items()
+            for name, finding in probe_backends(
+                {name: ProbeRequest("etcd", (url,), 1) for name, url in ours.items()}
+            ).items()
         }
     assert found.pop("trusted") == ""
     assert "certificate is not trusted: unable to get local issuer certificate" in found["strange"]

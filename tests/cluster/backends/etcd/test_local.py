@@ -55,17 +55,17 @@ class Members:
         argv = [sys.executable, "-P", "-c", BECOME, self.group.launch(name).payload.hex()]
         environment = {**os.environ, "PYTHONPATH": str(ROOT)}
         self.processes[name] = subprocess.Popen(argv, env=environment, stdout=self._log, stderr=self._log)
-        self.group.heard(Started(name, self.processes[name].pid, now_us()))
+        self.group.on_process_report(Started(name, self.processes[name].pid, now_us()))
 
     def kill(self, name: str) -> None:
         self.processes[name].kill()
         self.processes[name].wait()
-        self.group.heard(Exited(name, self.processes[name].pid, -9, now_us()))
+        self.group.on_process_report(Exited(name, self.processes[name].pid, -9, now_us()))
 
     def answer(self, *names: str) -> None:
         async def all_of_them() -> None:
             async with asyncio.timeout(30):
-                await asyncio.gather(*map(self.group.answers, names))
+                await asyncio.gather(*map(self.group.wait_ready, names))
 
         asyncio.run(all_of_them())
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from cluster.backends.etcd.policy import policy_of
+from cluster.backends.etcd.policy import build_policy
 from cluster.core.errors import UsageError
 from cluster.core.types import MS
 
@@ -22,14 +22,14 @@ from cluster.core.types import MS
     ],
 )
 def test_timers(timers: dict[str, str], scale: float, expected_ms: tuple[int, int, int]) -> None:
-    raft = policy_of({"timers_ms": timers}, scale).raft
+    raft = build_policy({"timers_ms": timers}, scale).raft
     assert (raft.heartbeat_us, raft.election_min_us, raft.election_max_us) == tuple(
         number * MS for number in expected_ms
     )
 
 
 def test_injected_bugs_set_policy_fields() -> None:
-    raft = policy_of({"policy": {"pre_vote": "off", "check_quorum": "off", "ack_before_fsync": "on"}}, 1.0).raft
+    raft = build_policy({"policy": {"pre_vote": "off", "check_quorum": "off", "ack_before_fsync": "on"}}, 1.0).raft
     assert (raft.pre_vote, raft.check_quorum, raft.ack_before_fsync) == (False, False, True)
 
 
@@ -49,5 +49,5 @@ PART = "milliseconds, or a fraction of the timeout such as T/3"
 )
 def test_invalid_options_are_rejected_in_one_line(options: dict[str, Any], said: str) -> None:
     with pytest.raises(UsageError) as caught:
-        policy_of(options, 1.0)
+        build_policy(options, 1.0)
     assert str(caught.value) == said

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster.backends.etcd.port import Refused
-from cluster.backends.etcd.raft_client import RaftKv, url_of
+from cluster.backends.etcd.raft_client import RaftKv, format_node_url
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault
 from tests.cluster.backends.etcd.checks import CHECKS
@@ -49,7 +49,7 @@ async def test_killed_leader_is_replaced_and_rejoins(running: Running, kv: RaftK
     held = await kv.get("before")
     assert held is not None
     running.start(leader)
-    await running.group.answers(leader)
+    await running.group.wait_ready(leader)
     assert leader in running.group.resolve("followers")
 
 
@@ -77,7 +77,7 @@ async def test_partitioned_leader_steps_down_and_rejoins(running: Running, kv: R
         await alone.get("during")
     await alone.close()
     await running.group.apply(())
-    await running.group.answers(leader)
+    await running.group.wait_ready(leader)
 
 
 @pytest.mark.exhaustive
@@ -101,14 +101,14 @@ async def test_policy_can_be_changed_on_a_running_group(tmp_path: Path) -> None:
         await running.group.apply(alone)
         await running.until(lambda: _leader(running) not in ("", leader))
         assert running.roles(leader)[-1] == "leader"
-        running.group.retune({"policy": {"check_quorum": "on"}})
+        running.group.update_options({"policy": {"check_quorum": "on"}})
         await running.until(lambda: running.roles(leader)[-1] == "follower")
     finally:
         running.close()
 
 
 async def test_unreachable_group_fails_within_the_timeout() -> None:
-    kv = RaftKv([url_of("n1", 1, b"s")], "c", random.Random(1), timeout_ms=100)
+    kv = RaftKv([format_node_url("n1", 1, b"s")], "c", random.Random(1), timeout_ms=100)
     with pytest.raises(Refused, match="no node served the request within 100 ms"):
         await kv.put("a", "b")
     await kv.close()

@@ -9,7 +9,7 @@ from urllib.parse import urlsplit
 import pytest
 
 from cluster.backends.group import GroupSpec
-from cluster.backends.mqtt.client import MqttPort
+from cluster.backends.mqtt.client import MqttClient
 from cluster.backends.mqtt.embedded import prepare
 from cluster.core.errors import EnvironmentFailed
 from tests.cluster.backends.servers import embedded
@@ -26,14 +26,14 @@ def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 @pytest.mark.parametrize("who", ["", "faultline:guessed@"])
 async def test_wrong_password_gets_no_session(url: str, who: str) -> None:
     with pytest.raises(EnvironmentFailed, match="Not authorized"):
-        async with MqttPort(f"mqtt://{who}127.0.0.1:{urlsplit(url).port}", "stranger"):
+        async with MqttClient(f"mqtt://{who}127.0.0.1:{urlsplit(url).port}", "stranger"):
             pass
 
 
 async def test_client_can_reconnect_before_its_old_connection_ends(url: str) -> None:
-    async with MqttPort(url, "giver") as giver, MqttPort(url, "taker", persistent=True) as first:
+    async with MqttClient(url, "giver") as giver, MqttClient(url, "taker", persistent=True) as first:
         await first.subscribe("orders", 1)
-        async with MqttPort(url, "taker", persistent=True) as second:
+        async with MqttClient(url, "taker", persistent=True) as second:
             with pytest.raises(EnvironmentFailed, match="the MQTT broker closed the connection"):
                 await first.next()
             await giver.publish("orders", b"1", 1)
@@ -41,12 +41,12 @@ async def test_client_can_reconnect_before_its_old_connection_ends(url: str) -> 
 
 
 async def test_a_clean_session_leaves_nothing_to_resume(url: str) -> None:
-    async with MqttPort(url, "giver2") as giver:
-        async with MqttPort(url, "comes", persistent=True) as taker:
+    async with MqttClient(url, "giver2") as giver:
+        async with MqttClient(url, "comes", persistent=True) as taker:
             await taker.subscribe("goods", 1)
-        async with MqttPort(url, "comes"):
+        async with MqttClient(url, "comes"):
             pass
-        async with MqttPort(url, "comes", persistent=True) as taker:
+        async with MqttClient(url, "comes", persistent=True) as taker:
             await giver.publish("goods", b"1", 1)
             await taker.subscribe("goods", 1)
             await giver.publish("goods", b"2", 1)

@@ -32,7 +32,7 @@ class Pair:
 
     async def answers(self) -> None:
         async with asyncio.timeout(30):
-            await asyncio.gather(self.group.answers("redis1"), self.group.answers("redis2"))
+            await asyncio.gather(self.group.wait_ready("redis1"), self.group.wait_ready("redis2"))
 
     def close(self) -> None:
         for process in self.processes:

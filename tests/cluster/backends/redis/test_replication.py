@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from cluster.backends.group import GroupSpec
-from cluster.backends.redis.client import RedisPort
+from cluster.backends.redis.client import RedisClient
 from cluster.backends.redis.embedded import Server, prepare
 from tests.cluster.backends.redis.pairs import Pair
 
@@ -19,25 +19,25 @@ SET = "return redis.call('set', KEYS[1], ARGV[1])"
 
 
 @pytest.fixture
-async def pair(tmp_path: Path) -> AsyncIterator[tuple[RedisPort, RedisPort]]:
+async def pair(tmp_path: Path) -> AsyncIterator[tuple[RedisClient, RedisClient]]:
     pair = Pair(tmp_path)
     pair.start()
     await pair.answers()
-    first, second = (RedisPort(url) for url in pair.group.urls)
+    first, second = (RedisClient(url) for url in pair.group.urls)
     yield first, second
     await first.close()
     await second.close()
     pair.close()
 
 
-async def test_writes_replicate_to_the_replica(pair: tuple[RedisPort, RedisPort]) -> None:
+async def test_writes_replicate_to_the_replica(pair: tuple[RedisClient, RedisClient]) -> None:
     first, second = pair
     assert (await first.primary(), await second.primary()) == (True, False)
     assert await first.script_on_replicas(SET, ("k",), "v", replicas=1, timeout_ms=20_000) == ("OK", 1)
     assert await second.get("k") == "v"
 
 
-async def test_promoted_replica_diverges_from_its_primary(pair: tuple[RedisPort, RedisPort]) -> None:
+async def test_promoted_replica_diverges_from_its_primary(pair: tuple[RedisClient, RedisClient]) -> None:
     first, second = pair
     await second.promote()
     assert (await first.primary(), await second.primary()) == (True, True)

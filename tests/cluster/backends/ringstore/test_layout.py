@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.backends.ringstore.layout import layout_of
+from cluster.backends.ringstore.layout import build_layout
 from cluster.core.ringstore.placement import Placement
 
 NINE = tuple(f"n{i}" for i in range(1, 10))
 
 
 def test_each_range_has_a_replica_per_rack_and_nodes_have_equal_shares() -> None:
-    layout = layout_of(NINE, ("dc1",), {"racks": "3", "tokens": "3"})
+    layout = build_layout(NINE, ("dc1",), {"racks": "3", "tokens": "3"})
     assert [layout.ring[node].rack for node in NINE] == ["r1"] * 3 + ["r2"] * 3 + ["r3"] * 3
     placement = Placement(layout.ring, {"dc1": 3})
     copies = [placement.replicas(number).natural for number in placement.ranges]
@@ -21,7 +21,7 @@ def test_each_range_has_a_replica_per_rack_and_nodes_have_equal_shares() -> None
 
 
 def test_default_is_one_rack_per_node_and_alternating_data_centres() -> None:
-    ring = layout_of(NINE[:4], ("eu", "us"), {}).ring
+    ring = build_layout(NINE[:4], ("eu", "us"), {}).ring
     assert [(member.dc, member.rack) for member in ring.values()] == [
         ("eu", "r1"),
         ("eu", "r2"),
@@ -41,5 +41,5 @@ def test_default_is_one_rack_per_node_and_alternating_data_centres() -> None:
     ],
 )
 def test_seeds_and_restart_order(seeds: str, order: str, found: tuple, later: tuple) -> None:
-    layout = layout_of(NINE, ("dc1",), {"racks": "3", "seeds": seeds, "order": order})
+    layout = build_layout(NINE, ("dc1",), {"racks": "3", "seeds": seeds, "order": order})
     assert (layout.seeds, layout.later) == (found, frozenset(later))

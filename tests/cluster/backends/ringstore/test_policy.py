@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.backends.ringstore.policy import policy_of
+from cluster.backends.ringstore.policy import build_policy
 from cluster.core.errors import UsageError
 
 
@@ -13,10 +13,10 @@ def test_timers_are_scaled_and_settings_are_parsed() -> None:
         "policy": {"factor": "eu:3 us:2", "read_repair": "on"},
         "timers_ms": {"write_timeout": "300", "repair_every": "off"},
     }
-    store = policy_of(options, 2.0).ringstore
+    store = build_policy(options, 2.0).ringstore
     assert store.factors == (("eu", 3), ("us", 2))
     assert (store.read_repair, store.write_timeout_us, store.repair_every_us) == ("blocking", 600_000, 0)
-    assert policy_of({"timers_ms": {"suspect": "1000"}}, 0.5).detect.timeout_us == 500_000
+    assert build_policy({"timers_ms": {"suspect": "1000"}}, 0.5).detect.timeout_us == 500_000
 
 
 @pytest.mark.parametrize(
@@ -40,5 +40,5 @@ def test_timers_are_scaled_and_settings_are_parsed() -> None:
 )
 def test_invalid_options_are_rejected(options: dict, said: str) -> None:
     with pytest.raises(UsageError) as refused:
-        policy_of(options, 1.0)
+        build_policy(options, 1.0)
     assert said in str(refused.value)

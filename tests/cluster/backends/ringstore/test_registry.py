@@ -10,12 +10,12 @@ import pytest
 
 from cluster.backends.ringstore import registry
 from cluster.backends.ringstore.protocol import Registry
-from tests.cluster.backends.etcd.small_store import SmallStore
+from tests.cluster.backends.etcd.small_store import FakeStore
 
 ENTRY_MS = 16  # nodes poll every 2 ms
 
 
-class Deaf(SmallStore):
+class Deaf(FakeStore):
     """A registry that loses its first request."""
 
     async def grant(self, ttl_ms: float) -> int:
@@ -23,11 +23,11 @@ class Deaf(SmallStore):
         return await super().grant(ttl_ms)
 
 
-@pytest.fixture(params=[SmallStore])
-def store(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> SmallStore:
+@pytest.fixture(params=[FakeStore])
+def store(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> FakeStore:
     store = request.param()
 
-    async def opened(*_args, **_named) -> SmallStore:
+    async def opened(*_args, **_named) -> FakeStore:
         return store
 
     monkeypatch.setattr(registry, "open_urls", opened)
@@ -53,18 +53,18 @@ async def heard(told: asyncio.Queue[str]) -> str:
     return await asyncio.wait_for(told.get(), 5)
 
 
-def ends(store: SmallStore) -> None:
+def ends(store: FakeStore) -> None:
     """Expire the entry, as if its node had stopped renewing the lease."""
     store.leases.clear()
     store.keys.clear()
 
 
-async def test_first_node_becomes_the_seed_and_others_discover_it(store: SmallStore) -> None:
+async def test_first_node_becomes_the_seed_and_others_discover_it(store: FakeStore) -> None:
     async with follower("n2") as first, follower("n3") as second:
         assert (await heard(first), await heard(second)) == ("n2", "n2")
 
 
-async def test_live_node_becomes_seed_after_the_entry_expires(store: SmallStore) -> None:
+async def test_live_node_becomes_seed_after_the_entry_expires(store: FakeStore) -> None:
     async with follower("n2") as first:
         assert await heard(first) == "n2"
     async with follower("n3") as second:
@@ -73,7 +73,7 @@ async def test_live_node_becomes_seed_after_the_entry_expires(store: SmallStore)
         assert await heard(second) == "n3"
 
 
-async def test_entry_from_before_a_restart_does_not_make_a_node_the_seed(store: SmallStore) -> None:
+async def test_entry_from_before_a_restart_does_not_make_a_node_the_seed(store: FakeStore) -> None:
     async with follower("n2") as first:
         assert await heard(first) == "n2"
     async with follower("n2", life=2) as again, follower("n3") as other:
@@ -84,7 +84,7 @@ async def test_entry_from_before_a_restart_does_not_make_a_node_the_seed(store: 
 
 
 @pytest.mark.parametrize("store", [Deaf], indirect=True)
-async def test_unanswered_registry_request_is_retried(store: SmallStore) -> None:
+async def test_unanswered_registry_request_is_retried(store: FakeStore) -> None:
     async with follower("n2") as told:
         assert await heard(told) == "n2"
     assert store.granted == 4

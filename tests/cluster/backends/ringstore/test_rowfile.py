@@ -6,7 +6,7 @@ import itertools
 from pathlib import Path
 
 from cluster.backends.ringstore.rowfile import RowFile, read_rows
-from cluster.core.ringstore.cells import Cell, merged
+from cluster.core.ringstore.cells import Cell, merge_rows
 from cluster.core.ringstore.ready import Hint, Persist
 
 CELLS = (Cell(1, "a"), Cell(2, "b"), Cell(2, "é"), Cell(2, None), Cell(1, ""))
@@ -17,7 +17,7 @@ def test_rows_merge_as_the_machine_merges_them(tmp_path: Path) -> None:
         file = RowFile(str(tmp_path / f"{number}.db"))
         file.write(Persist(i, rows=(("k", {"v": cell}),)) for i, cell in enumerate(order))
         file.close()
-        assert read_rows(tmp_path / f"{number}.db") == {"k": merged({"v": cell} for cell in order)}, order
+        assert read_rows(tmp_path / f"{number}.db") == {"k": merge_rows({"v": cell} for cell in order)}, order
 
 
 def test_hints_and_purges(tmp_path: Path) -> None:

@@ -16,10 +16,10 @@ from cluster.check.formats.edn import (
     Symbol,
     Tagged,
     edn_text,
-    first_value_and_rest,
-    items,
-    only_value_in_text,
-    values_in_text,
+    parse_first_value,
+    parse_items,
+    parse_single_value,
+    parse_values,
 )
 from tests.cluster.examples import scaled_examples
 
@@ -93,10 +93,10 @@ REFUSED = {
 
 @pytest.mark.parametrize("text", READ)
 def test_valid_input_is_parsed(text: str) -> None:
-    value = only_value_in_text(text)
+    value = parse_single_value(text)
     assert value == READ[text]
     assert type(value) is type(READ[text])
-    assert only_value_in_text(edn_text(value)) == value
+    assert parse_single_value(edn_text(value)) == value
 
 
 @pytest.mark.parametrize(
@@ -114,7 +114,7 @@ def test_valid_input_is_parsed(text: str) -> None:
 )
 def test_similar_values_serialize_differently(text: str, shown: str) -> None:
     assert edn_text(text) == shown
-    assert only_value_in_text(shown) == text
+    assert parse_single_value(shown) == text
 
 
 RECORDS = [
@@ -132,28 +132,28 @@ RECORDS = [
 
 def test_sequence_items_match_standalone_parsing_and_have_line_numbers() -> None:
     """The fast path for flat maps gives the same result as the tokenizer."""
-    alone = [only_value_in_text(text) for text in RECORDS]
+    alone = [parse_single_value(text) for text in RECORDS]
     for opening, closing in (("", ""), ("[", "]"), ("(", "\n)"), ("#h [\n\n", "]"), ("#_ 7 [", "] []")):
         text = opening + "\n".join(RECORDS) + closing
-        found = list(items(text))
+        found = list(parse_items(text))
         assert [value for value, _ in found] == alone
         assert [line - opening.count("\n") for _, line in found] == [1, 2, 4, 5, 6, 7, 8, 9, 10]
     with pytest.raises(EdnError, match="line 2: duplicate key in a map"):
-        list(items("[\n{:a 1 :a 2}]"))
+        list(parse_items("[\n{:a 1 :a 2}]"))
     with pytest.raises(EdnError, match=r"line 2: \[ is never closed"):
-        list(items("\n[{:a 1}\n{:b 2}"))
+        list(parse_items("\n[{:a 1}\n{:b 2}"))
 
 
 @pytest.mark.parametrize("text", REFUSED, ids=range(len(REFUSED)))
 def test_invalid_input_is_rejected_with_line_and_reason(text: str) -> None:
     with pytest.raises(EdnError) as refused:
-        only_value_in_text(text)
+        parse_single_value(text)
     assert str(refused.value) == REFUSED[text]
 
 
 def test_values_have_line_numbers() -> None:
     text = '1 ; one\n{:a\n "x\ny"}\n\n [2]'
-    assert [(edn_text(value), line) for value, line in values_in_text(text)] == [
+    assert [(edn_text(value), line) for value, line in parse_values(text)] == [
         ("1", 1),
         ('{:a "x\\ny"}', 2),
         ("[2]", 6),
@@ -179,16 +179,16 @@ def test_different_types_serialize_differently() -> None:
 
 
 def test_first_value_is_returned_with_the_remaining_text() -> None:
-    assert first_value_and_rest(" [1 2]\tno leader {") == ((1, 2), "\tno leader {")
+    assert parse_first_value(" [1 2]\tno leader {") == ((1, 2), "\tno leader {")
     with pytest.raises(EdnError, match="expected a value"):
-        first_value_and_rest(" ; nothing")
+        parse_first_value(" ; nothing")
 
 
 def test_equal_numbers_serialize_identically() -> None:
     assert {
-        edn_text(only_value_in_text(text)) for text in ("1000", "1000.0", "1e3", "1000N", "1000M", "+1000", "1000.00M")
+        edn_text(parse_single_value(text)) for text in ("1000", "1000.0", "1e3", "1000N", "1000M", "+1000", "1000.00M")
     } == {"1000"}
-    assert edn_text(only_value_in_text("[-0.0 0.1 0.10M]")) == "[0 0.1 0.1]"
+    assert edn_text(parse_single_value("[-0.0 0.1 0.10M]")) == "[0 0.1 0.1]"
 
 
 _ATOMS = (
@@ -212,7 +212,7 @@ def _nested(children: st.SearchStrategy[Any]) -> st.SearchStrategy[Any]:
 @settings(max_examples=scaled_examples(300), deadline=None)
 @given(st.recursive(_ATOMS, _nested, max_leaves=12))
 def test_serialization_round_trips(value: Any) -> None:
-    again = only_value_in_text(edn_text(value))
+    again = parse_single_value(edn_text(value))
     assert again == value
     assert edn_text(again) == edn_text(value)
 
@@ -225,14 +225,14 @@ _PIECES = [*"[]{}()\"\\:;#\n 1-aé,\x00'", "#{", "#_", "#a ", "nil", "##NaN", "\
 def test_arbitrary_text_is_parsed_or_rejected(text: str) -> None:
     values: list[tuple[Any, int]] = []
     try:
-        values = list(values_in_text(text))
+        values = list(parse_values(text))
     except EdnError as error:
         refused = error
     else:
         refused = None
     assert refused is None or 1 <= refused.line <= text.count("\n") + 1
     for value, line in values:
-        assert only_value_in_text(edn_text(value)) == value or "nan" in edn_text(value).lower()
+        assert parse_single_value(edn_text(value)) == value or "nan" in edn_text(value).lower()
         assert 1 <= line <= text.count("\n") + 1
 
 
@@ -245,4 +245,4 @@ def test_long_run_of_brackets_or_quotes_is_rejected_in_one_pass() -> None:
         ";" * 200_000 + "\n)",
     ):
         with pytest.raises(EdnError):
-            list(values_in_text(text))
+            list(parse_values(text))

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.check.formats import FORMATS, detected_format, jsonl, read
+from cluster.check.formats import FORMATS, detect_format, jsonl, read
 from cluster.check.formats.entry import KINDS, HistoryEntry, Malformed, SkipReasons
 from cluster.telemetry.control import RESET, HistoryLine
 from tests.cluster.examples import scaled_examples
@@ -58,7 +58,7 @@ def facts(entry: HistoryEntry) -> tuple[object, ...]:
 
 @pytest.mark.parametrize(("name", "text"), [("jsonl", JSONL), ("edn", EDN), ("jepsen-log", LOG)])
 def test_three_formats_parse_to_the_same_history(name: str, text: str) -> None:
-    assert detected_format(text) == name
+    assert detect_format(text) == name
     passed = SkipReasons()
     assert [facts(entry) for entry in read(text, "", passed)] == [
         ("invoke", "1", "write", 1, ""),

@@ -9,8 +9,8 @@ import pytest
 
 from cluster.check.formats import jsonl
 from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.formats.records import Records
-from tui.tools.bench.histories import REGISTER, Load, drawn
+from cluster.check.formats.records import RecordParser
+from tui.tools.bench.histories import REGISTER_OPERATIONS, HistorySpec, generate_history
 
 VALUES = (
     "[1,2]",
@@ -54,7 +54,7 @@ def read(text: str) -> str:
         return str(refused)
 
 
-def nothing_alike(_text: str, _records: Records) -> Generator[HistoryEntry, None, tuple[int, int]]:
+def nothing_alike(_text: str, _records: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
     yield from ()
     return 0, 1
 
@@ -66,11 +66,11 @@ def test_duplicate_field_is_rejected_even_if_another_record_lacks_it() -> None:
 
 def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> None:
     dice = random.Random(15)
-    lines = drawn(Load("", 200, 4, 2, REGISTER, unknown=0.1), 1).splitlines()
+    lines = generate_history(HistorySpec("", 200, 4, 2, REGISTER_OPERATIONS, unknown=0.1), 1).splitlines()
     texts = [changed(dice.choice(lines), dice) + dice.choice(ENDS) for _ in range(3_000)]
     texts += ["\n".join((*lines[:4], changed(lines[4], dice), *lines[5:7])) for _ in range(1_000)]
     quick = [read(text) for text in texts]
     monkeypatch.setattr(jsonl, "_decode_single_line", lambda _line: None)
-    monkeypatch.setattr(jsonl, "alike", nothing_alike)
+    monkeypatch.setattr(jsonl, "parse_uniform_prefix", nothing_alike)
     assert [(text, told) for text, told in zip(texts, quick, strict=True) if read(text) != told] == []
     assert sum("Entry" in told for told in quick) > 1_000

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.check.formats import detected_format, read
+from cluster.check.formats import detect_format, read
 from cluster.check.formats.entry import Malformed, SkipReasons
 
 WRITTEN = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n1\t:invoke\t:read\tnil\n"
@@ -53,9 +53,9 @@ def test_operation_list_rejects_other_lines(line: str) -> None:
 
 
 def _judged(text: str) -> None:
-    from cluster.check.operations import operations_of_entries
+    from cluster.check.operations import build_operations
 
-    operations_of_entries(read(text))
+    build_operations(read(text))
 
 
 def test_error_text_may_span_lines() -> None:
@@ -129,7 +129,7 @@ def test_full_log_is_parsed(logger: str, between: str) -> None:
     """Releases differ in the logger name, and one fork writes the time before the process."""
     text = LOG.replace("jepsen.LOGGER: ", f"jepsen.{logger}: {between}")
     found, passed = told(text)
-    assert detected_format(text) == "jepsen-log"
+    assert detect_format(text) == "jepsen-log"
     assert found == [("invoke", "0", 1), ("info", "0", 1), ("invoke", "1", None), ("ok", "1", 1)]
     assert passed == {"lines without an operation": 8, "records of the nemesis": 1}
 

@@ -6,8 +6,8 @@ import pytest
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
-from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, judge
-from cluster.check.operations import operations_of_entries
+from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, check_history
+from cluster.check.operations import build_operations
 from tests.marks import exhaustive_except
 
 # The history writes 1, then 22, and then a named client reads 1.
@@ -44,7 +44,7 @@ UNDECODABLE_BYTE = (
 
 def verdict(text: str) -> str:
     try:
-        return judge(operations_of_entries(read(text))).verdict
+        return check_history(build_operations(read(text))).verdict
     except Malformed:
         return "refused"
 

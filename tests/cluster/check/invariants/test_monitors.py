@@ -324,7 +324,7 @@ def fed(events: list[Event | HistoryLine]) -> Monitors:
 def test_correct_stream_passes_and_exercises_every_monitor() -> None:
     monitors = Monitors()
     assert [monitors.feed(event) for event in correct()] == [[] for _ in correct()]
-    for name, light in monitors.lights().items():
+    for name, light in monitors.statuses().items():
         assert light.state == "ok", name
         assert light.checked > 0, f"{name} judged nothing"
         assert light.evidence == ""
@@ -339,7 +339,7 @@ def test_injected_violation_trips_only_its_monitor(fault: str) -> None:
     assert words in found[0].evidence
     assert found[0].witness
     assert found[0].at_us == planted[-1].at_us
-    lights = monitors.lights()
+    lights = monitors.statuses()
     assert lights[name][0] == "violated"
     assert lights[name][2] == found[0].evidence
     assert {other for other, light in lights.items() if light.state != "ok"} == {name}
@@ -347,7 +347,7 @@ def test_injected_violation_trips_only_its_monitor(fault: str) -> None:
 
 @pytest.mark.parametrize("case", HARMLESS)
 def test_valid_edge_cases_pass(case: str) -> None:
-    lights = fed([*correct(), *HARMLESS[case]]).lights()
+    lights = fed([*correct(), *HARMLESS[case]]).statuses()
     assert [name for name, light in lights.items() if light.state != "ok"] == []
 
 
@@ -357,7 +357,7 @@ def test_every_monitor_has_an_injected_violation() -> None:
 
 def test_lost_safety_events_make_the_status_unknown() -> None:
     monitors = fed([*correct(), TelemetryLost("n3", 2_000_000, 5)])
-    states = {name: light.state for name, light in monitors.lights().items()}
+    states = {name: light.state for name, light in monitors.statuses().items()}
     sampled = {
         "term never falls",
         "commit never falls",
@@ -367,9 +367,9 @@ def test_lost_safety_events_make_the_status_unknown() -> None:
         "leaders are heard",
     }
     assert {name for name, shown in states.items() if shown == "unknown"} == set(states) - sampled
-    assert monitors.lights()["election safety"].evidence == "5 safety events from n3 were lost at 2.000 s"
+    assert monitors.statuses()["election safety"].evidence == "5 safety events from n3 were lost at 2.000 s"
     monitors.feed(role("n3", 100, "leader", 2))
-    assert monitors.lights()["election safety"].state == "violated", "red outranks unknown"
+    assert monitors.statuses()["election safety"].state == "violated", "red outranks unknown"
 
 
 def test_late_reported_read_is_checked_by_its_start_time() -> None:
@@ -384,8 +384,8 @@ def test_violation_persists_with_its_first_evidence() -> None:
     for event in correct():
         monitors.feed(event)
     monitors.feed(TelemetryLost("n1", 200, 1))
-    assert monitors.lights()["election safety"].evidence == "n2 and n3 are both leader in term 2"
-    assert monitors.lights()["election safety"].state == "violated"
+    assert monitors.statuses()["election safety"].evidence == "n2 and n3 are both leader in term 2"
+    assert monitors.statuses()["election safety"].state == "violated"
 
 
 def test_records_are_bounded_and_evicted_ones_are_not_checked() -> None:

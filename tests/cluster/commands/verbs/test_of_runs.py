@@ -5,13 +5,15 @@ from __future__ import annotations
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.dialect import of_run
+from cluster.commands.dialect import incident_dialect
 from cluster.commands.model import Arm, DropResponse, HoldResponse, RunCommand, Type
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import RUN_VERBS
 from cluster.core.errors import UsageError
 
-RUN = of_run(("checkout", "payd", "w1"), {}, ("pay.before_charge@w1", "txn.all_votes_yes@c1"), ("alice", "bob"))
+RUN = incident_dialect(
+    ("checkout", "payd", "w1"), {}, ("pay.before_charge@w1", "txn.all_votes_yes@c1"), ("alice", "bob")
+)
 
 
 @pytest.mark.parametrize(
@@ -118,4 +120,4 @@ def test_lab_rejects_incident_verbs_with_a_hint(verb: Verb) -> None:
 
 def test_incident_without_failpoints_is_reported() -> None:
     with pytest.raises(UsageError, match=r"is not a failpoint of this incident \(it has none\)"):
-        parse("arm a.b@w1 crash", of_run(("w1",), {}))
+        parse("arm a.b@w1 crash", incident_dialect(("w1",), {}))

@@ -10,14 +10,14 @@ from hypothesis import strategies as st
 
 from cluster.core.detect.phi import (
     DETECTORS,
-    FORMS,
+    PHI_FUNCTIONS,
     SCORE_UNIT,
     akka,
     cassandra,
     normal,
-    patience_us,
     phi_tenths,
     score_at,
+    silence_limit_us,
 )
 
 S = 1_000_000
@@ -28,7 +28,7 @@ S = 1_000_000
     [("normal", 0, 1.56), ("akka", 0, 1.52), ("akka", 3 * S, 4.52), ("cassandra", 0, 18.4), ("timeout", 0, 8.0)],
 )
 def test_silence_until_phi_8_with_heartbeats_of_a_second(form: str, pause_us: int, expected_s: float) -> None:
-    silence = patience_us(form, 8.0, mean_us=S, std_us=S // 10, pause_us=pause_us, timeout_us=8 * S)
+    silence = silence_limit_us(form, 8.0, mean_us=S, std_us=S // 10, pause_us=pause_us, timeout_us=8 * S)
     assert silence / S == pytest.approx(expected_s, rel=0.005)
 
 
@@ -46,16 +46,16 @@ def test_the_fit_follows_the_exact_tail() -> None:
         assert akka(tenth / 10) == pytest.approx(normal(tenth / 10), rel=0.20)
 
 
-@pytest.mark.parametrize("form", sorted(FORMS))
+@pytest.mark.parametrize("form", sorted(PHI_FUNCTIONS))
 def test_extremes_are_finite(form: str) -> None:
     for y in (-1e308, -1e9, -40.0, -1e-300, 0.0, 1e-300, 36.0, 38.0, 1e4, 1e9, 1e300):
-        assert 0 <= FORMS[form](y) < math.inf
+        assert 0 <= PHI_FUNCTIONS[form](y) < math.inf
 
 
-@pytest.mark.parametrize("form", sorted(FORMS))
+@pytest.mark.parametrize("form", sorted(PHI_FUNCTIONS))
 @given(ys=st.tuples(st.floats(-100, 100), st.floats(-100, 100)))
 def test_phi_never_falls_as_silence_grows(form: str, ys: tuple[float, float]) -> None:
-    assert FORMS[form](min(ys)) <= FORMS[form](max(ys))
+    assert PHI_FUNCTIONS[form](min(ys)) <= PHI_FUNCTIONS[form](max(ys))
 
 
 def test_the_exact_tail_is_smooth_where_its_series_takes_over() -> None:
@@ -65,11 +65,11 @@ def test_the_exact_tail_is_smooth_where_its_series_takes_over() -> None:
     assert normal(seam + 1e-4) > normal(seam) > normal(seam - 1e-4)
 
 
-@pytest.mark.parametrize("form", sorted(FORMS))
+@pytest.mark.parametrize("form", sorted(PHI_FUNCTIONS))
 @pytest.mark.parametrize("threshold", [0.5, 1.0, 5.0, 8.0, 12.0, 16.0])
 def test_a_score_is_the_first_that_reaches_its_threshold(form: str, threshold: float) -> None:
     score = score_at(form, threshold)
-    assert FORMS[form](score / SCORE_UNIT) >= threshold > FORMS[form]((score - 1) / SCORE_UNIT)
+    assert PHI_FUNCTIONS[form](score / SCORE_UNIT) >= threshold > PHI_FUNCTIONS[form]((score - 1) / SCORE_UNIT)
 
 
 @pytest.mark.parametrize("form", DETECTORS)
@@ -83,7 +83,7 @@ def test_displayed_phi_reaches_the_threshold_at_conviction(
     form: str, mean_us: int, std_us: int, pause_us: int, timeout_us: int
 ) -> None:
     window = (mean_us, std_us, pause_us, timeout_us)
-    patience = patience_us(form, 8.0, *window)
+    patience = silence_limit_us(form, 8.0, *window)
     assert phi_tenths(form, 8.0, patience, *window) >= 80
     assert phi_tenths(form, 8.0, patience * 9 // 10, *window) <= 80
     assert phi_tenths(form, 8.0, 0, *window) >= 0

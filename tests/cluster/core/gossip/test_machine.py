@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 from cluster.core.errors import UsageError
 from cluster.core.gossip.machine import GENERATION_LEAP_MAX, Gossip
 from cluster.core.gossip.messages import Ack, Ack2, Delta, Digest, KeyValue, Syn
-from cluster.core.gossip.ready import DeleteKey, Forget, Heard, SetKey, Tick
+from cluster.core.gossip.ready import DeleteKey, GossipReceived, RemoveNode, SetKey, Tick
 from cluster.core.gossip.state import GOSSIP_KEYS_MAX, GOSSIP_VALUE_BYTES_MAX
 from cluster.core.policy import GossipPolicy
 from cluster.core.types import MS, NODES_MAX
-from cluster.net.wire import GossipDatagram, seal
+from cluster.net.wire import GossipDatagram, encode_datagram
 from tests.cluster.core.gossip.world import World
 from tests.cluster.examples import scaled_examples
 
@@ -26,7 +26,7 @@ def lone(name: str = "n1", generation: int = 1, policy: GossipPolicy = POLICY) -
 
 
 def tell(node: Gossip, sender: str, *deltas: Delta, now: int = 0) -> list[str]:
-    return node.step(Heard(sender, Ack2(deltas)), now).evidence
+    return node.step(GossipReceived(sender, Ack2(deltas)), now).evidence
 
 
 def exchange(one: Gossip, other: Gossip, now: int) -> list[Syn | Ack | Ack2]:
@@ -37,7 +37,7 @@ def exchange(one: Gossip, other: Gossip, now: int) -> list[Syn | Ack | Ack2]:
         sender, _, message = sends.pop(0)
         flown.append(message)
         receiver = other if sender is one else one
-        sends += [(receiver, to, reply) for to, reply in receiver.step(Heard(sender.node, message), now).sends]
+        sends += [(receiver, to, reply) for to, reply in receiver.step(GossipReceived(sender.node, message), now).sends]
     return flown
 
 
@@ -56,7 +56,7 @@ def test_syn_without_differences_gets_no_response() -> None:
     one, other = lone("n1"), lone("n2")
     exchange(one, other, 0)
     syn = Syn((Digest("n1", 1, 1, 0), Digest("n2", 1, 0, 0)))
-    assert other.step(Heard("n1", syn), 0).sends == []
+    assert other.step(GossipReceived("n1", syn), 0).sends == []
 
 
 def test_only_the_newer_keys_travel() -> None:
@@ -107,7 +107,7 @@ def test_a_restart_replaces_what_was_known() -> None:
 def test_peer_with_an_older_generation_gets_the_full_state() -> None:
     node = lone("n1", generation=2)
     node.step(SetKey("shape", "round"), 0)
-    ((_, answer),) = node.step(Heard("n2", Syn((Digest("n1", 1, 50, 9), Digest("n2", 1, 1, 0)))), 0).sends
+    ((_, answer),) = node.step(GossipReceived("n2", Syn((Digest("n1", 1, 50, 9), Digest("n2", 1, 1, 0)))), 0).sends
     assert isinstance(answer, Ack)
     (delta,) = answer.deltas
     assert (delta.generation, delta.from_version, delta.keys) == (2, 0, (KeyValue("shape", "round", 1),))
@@ -126,7 +126,7 @@ def test_a_generation_far_in_the_future_is_refused() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 1, 1, 0, ()))
     far = 1 + GENERATION_LEAP_MAX + 1
-    ((_, answer),) = node.step(Heard("n2", Syn((Digest("n3", far, 1, 1), Digest("n4", far, 1, 1)))), 0).sends
+    ((_, answer),) = node.step(GossipReceived("n2", Syn((Digest("n3", far, 1, 1), Digest("n4", far, 1, 1)))), 0).sends
     assert isinstance(answer, Ack)
     assert answer.digests == (), "it is not even asked for"
     assert tell(node, "n2", Delta("n3", far, 1, 0, ()), Delta("n4", far, 1, 0, ())) == []
@@ -145,7 +145,7 @@ def test_delta_after_a_version_gap_is_not_merged() -> None:
 def test_a_forgotten_node_does_not_come_back_as_a_zombie() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 4, 1, 0, ()))
-    node.step(Forget("n3"), 0)
+    node.step(RemoveNode("n3"), 0)
     assert node.nodes() == ["n1"]
     tell(node, "n2", Delta("n3", 4, 9, 0, ()), now=1)
     assert node.nodes() == ["n1"]
@@ -156,7 +156,7 @@ def test_a_forgotten_node_does_not_come_back_as_a_zombie() -> None:
 def test_an_id_that_was_forgotten_long_ago_may_be_used_again() -> None:
     node = lone()
     tell(node, "n2", Delta("n3", 4, 1, 0, ()))
-    node.step(Forget("n3"), 0)
+    node.step(RemoveNode("n3"), 0)
     tell(node, "n2", Delta("n3", 4, 9, 0, ()), now=POLICY.tombstone_grace_us + 1)
     assert node.nodes() == ["n1", "n3"]
 
@@ -177,7 +177,7 @@ def test_a_hundred_nodes_with_full_keys_fit_every_datagram() -> None:
             world.do(name, SetKey(f"key{number}", "v" * GOSSIP_VALUE_BYTES_MAX))
     world.run_ms(1_500)
     sizes = [
-        len(seal(b"s" * 32, GossipDatagram(s, t, 1, message))) for s, t, message in world.delivered
+        len(encode_datagram(b"s" * 32, GossipDatagram(s, t, 1, message))) for s, t, message in world.delivered
     ]  # raises if too large
     assert len(sizes) > 1_000
     assert any(isinstance(m, Syn) and len(m.digests) == NODES_MAX for _, _, m in world.delivered)
@@ -337,6 +337,6 @@ def test_nodes_converge_despite_loss_duplication_and_delay(
 
 def test_node_introduced_later_becomes_a_normal_peer() -> None:
     node = lone()
-    node.introduce(["n1", "n2", "n2", "n3"])
+    node.add_peers(["n1", "n2", "n2", "n3"])
     told = {to for round_ in range(1, 30) for to, _ in node.step(Tick(), round_ * POLICY.interval_us * 2).sends}
     assert told == {"n2", "n3"}

@@ -9,7 +9,7 @@ import pytest
 
 from cluster.core.gossip.machine import Gossip
 from cluster.core.gossip.messages import Ack, Ack2, Digest, Push, Syn
-from cluster.core.gossip.ready import Heard, SetKey, Tick
+from cluster.core.gossip.ready import GossipReceived, SetKey, Tick
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
 from tests.marks import exhaustive_except
@@ -49,9 +49,9 @@ def test_receiver_replies_with_updates_only_with_pull(pull: bool) -> None:
         world.run_ms(500)
         world.nodes["n1"].step(SetKey("rumour", "x"), world.now)
     n2 = Syn((Digest("n1", 1, 0, 0), Digest("n2", 1, 1_000, 0)))
-    ((_, ack),) = by_digests.nodes["n1"].step(Heard("n2", n2), by_digests.now).sends or [("", Ack((), ()))]
+    ((_, ack),) = by_digests.nodes["n1"].step(GossipReceived("n2", n2), by_digests.now).sends or [("", Ack((), ()))]
     assert any(delta.keys for delta in ack.deltas) == pull
-    answers = drawn.nodes["n1"].step(Heard("n2", Push((), pull=pull)), drawn.now).sends
+    answers = drawn.nodes["n1"].step(GossipReceived("n2", Push((), pull=pull)), drawn.now).sends
     assert [type(message) for _, message in answers] == [Push] * pull
     assert not any(message.pull for _, message in answers), "or they would answer each other for ever"
 
@@ -71,6 +71,6 @@ def test_state_can_be_restored_from_another_node() -> None:
     world.do("n1", SetKey("rumour/1", "x"))
     world.run_ms(1_000)
     fresh = Gossip("n9", world.names, 1, GossipPolicy(), random.Random(1))
-    ready = fresh.step(Heard("n9", Ack2(world.nodes["n2"].others())), world.now)
+    ready = fresh.step(GossipReceived("n9", Ack2(world.nodes["n2"].peer_states())), world.now)
     assert [(news.origin, news.text) for news in ready.learned] == [("n1", "x")]
     assert fresh.nodes()[1:] == [name for name in world.nodes["n2"].nodes() if name != "n2"]

@@ -6,7 +6,7 @@ from statistics import median
 
 import pytest
 
-from cluster.core.gossip.machine import expected_rounds, floor_rounds
+from cluster.core.gossip.machine import expected_rounds, minimum_rounds
 from cluster.core.gossip.ready import SetKey
 from cluster.core.policy import GossipPolicy
 from tests.cluster.core.gossip.world import World
@@ -43,7 +43,7 @@ def test_a_third_of_all_messages_lost_only_delays() -> None:
 
 def test_expected_and_fewest_rounds() -> None:
     assert expected_rounds(50, 3) == pytest.approx(4.126, abs=0.001)
-    assert [floor_rounds(n, 3) for n in (1, 2, 4, 5, 16, 17, 50)] == [0, 1, 1, 2, 2, 3, 3]
+    assert [minimum_rounds(n, 3) for n in (1, 2, 4, 5, 16, 17, 50)] == [0, 1, 1, 2, 2, 3, 3]
 
 
 def test_every_node_reports_a_rumour_once_with_its_sender() -> None:

@@ -31,11 +31,11 @@ def test_a_tombstone_stays_for_its_grace_and_not_longer() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.put("b", "x")
-    known.bury("a", collect_us=1_000)
-    known.collect(999)
+    known.delete("a", collect_us=1_000)
+    known.purge_tombstones(999)
     assert versions(known) == [("b", 2), ("a", 3)]
     assert known.keys["a"].deleted
-    known.collect(1_000)
+    known.purge_tombstones(1_000)
     assert versions(known) == [("b", 2)]
     assert (known.gc_version, known.max_version) == (3, 3)
 
@@ -43,20 +43,20 @@ def test_a_tombstone_stays_for_its_grace_and_not_longer() -> None:
 def test_rewriting_a_deleted_key_removes_its_tombstone() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
-    known.bury("a", collect_us=1_000)
+    known.delete("a", collect_us=1_000)
     known.put("a", "y")
-    known.collect(5_000)
+    known.purge_tombstones(5_000)
     assert known.keys["a"].value == "y"
     assert known.gc_version == 0
 
 
 def test_deleting_a_missing_or_deleted_key_changes_nothing() -> None:
     known = EndpointState("n1", 1)
-    known.bury("a", collect_us=1)
+    known.delete("a", collect_us=1)
     known.put("a", "x")
-    known.bury("a", collect_us=1_000)
-    known.bury("a", collect_us=9_000)
-    assert (known.max_version, known.graves) == (2, {"a": 1_000})
+    known.delete("a", collect_us=1_000)
+    known.delete("a", collect_us=9_000)
+    assert (known.max_version, known.tombstones) == (2, {"a": 1_000})
 
 
 @pytest.mark.parametrize(
@@ -71,10 +71,10 @@ def test_start_version_for_a_receiver(receiver: Digest, start: int) -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.put("b", "x")
-    known.bury("a", collect_us=0)
-    known.collect(0)
+    known.delete("a", collect_us=0)
+    known.purge_tombstones(0)
     known.put("c", "x")
-    assert known.start_for(receiver) == start
+    assert known.start_version_for(receiver) == start
 
 
 def test_receiver_behind_the_gc_version_is_reset() -> None:
@@ -128,10 +128,10 @@ def test_bounds_are_in_bytes_not_characters() -> None:
 def test_cached_digest_and_heartbeat_delta_follow_every_change() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
-    known.beat(5)
+    known.advance_heartbeat(5)
     assert known.digest() == Digest("n1", 1, 5, 1, 0)
     assert known.heartbeat_delta() == Delta("n1", 1, 5, 0, (), 1, 1, False)
-    known.bury("a", collect_us=0)
-    known.collect(0)
+    known.delete("a", collect_us=0)
+    known.purge_tombstones(0)
     assert known.digest() == Digest("n1", 1, 5, 2, 2)
     assert known.heartbeat_delta().max_version == 2

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 from cluster.core.gossip.machine import Gossip
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.gossip.ready import GossipInput, GossipReady, Heard, RumourHeard, Tick
+from cluster.core.gossip.ready import GossipInput, GossipReady, GossipReceived, RumourReceived, Tick
 from cluster.core.policy import GossipPolicy
 from cluster.core.types import MS, Micros, NodeId
 
@@ -33,7 +33,7 @@ class World:
         self.loss, self.duplicate, self.delay_us = loss, duplicate, delay_us
         self.sides: list[set[NodeId]] = []  # a partition: messages pass only within a side
         self.evidence: dict[NodeId, list[NodeId]] = {name: [] for name in self.names}
-        self.learned: dict[NodeId, list[RumourHeard]] = {name: [] for name in self.names}
+        self.learned: dict[NodeId, list[RumourReceived]] = {name: [] for name in self.names}
         self.delivered: list[tuple[NodeId, NodeId, GossipMessage]] = []
         self._wire: list[tuple[Micros, int, NodeId, NodeId, GossipMessage]] = []
         self._sent = 0
@@ -74,7 +74,7 @@ class World:
             if arrival <= due:
                 _, _, sender, target, message = heapq.heappop(self._wire)
                 self.delivered.append((sender, target, message))
-                self.do(target, Heard(sender, message))
+                self.do(target, GossipReceived(sender, message))
             else:
                 for name in self.names:
                     if self.nodes[name].deadline() <= self.now:

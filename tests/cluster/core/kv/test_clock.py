@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.core.kv.clock import ASK_AGAIN_US, LeaseClock
+from cluster.core.kv.clock import PROPOSAL_RETRY_US, LeaseClock
 from cluster.core.kv.ops import Grant, Stamped, decode_write
 from cluster.core.types import SECOND, Micros
 
@@ -26,11 +26,11 @@ def test_clock_resumes_from_the_last_applied_time() -> None:
 
 def test_forward_clock_step_does_not_expire_leases() -> None:
     clock, due_in_5s = LeaseClock(), TimedStore(0, due_us=5 * SECOND)
-    assert clock.expiry(100 * SECOND, due_in_5s) is None
-    assert clock.expiry(3_700 * SECOND, due_in_5s) is None
+    assert clock.next_expiry_entry(100 * SECOND, due_in_5s) is None
+    assert clock.next_expiry_entry(3_700 * SECOND, due_in_5s) is None
     for second in range(1, 5):
-        assert clock.expiry((3_700 + second) * SECOND, due_in_5s) is None
-    assert clock.expiry(3_705 * SECOND, due_in_5s) is not None
+        assert clock.next_expiry_entry((3_700 + second) * SECOND, due_in_5s) is None
+    assert clock.next_expiry_entry(3_705 * SECOND, due_in_5s) is not None
 
 
 def test_time_without_a_leader_does_not_count() -> None:
@@ -41,18 +41,18 @@ def test_time_without_a_leader_does_not_count() -> None:
 
 
 def test_time_dependent_writes_are_stamped() -> None:
-    assert decode_write(LeaseClock().stamped(Grant(SECOND), 5, TimedStore(9))) == Stamped(9, Grant(SECOND))
+    assert decode_write(LeaseClock().stamp(Grant(SECOND), 5, TimedStore(9))) == Stamped(9, Grant(SECOND))
 
 
 def test_timestamp_is_proposed_once_when_an_expiry_is_due() -> None:
     clock = LeaseClock()
-    assert clock.expiry(0, TimedStore(0)) is None
+    assert clock.next_expiry_entry(0, TimedStore(0)) is None
     waiting = TimedStore(0, due_us=SECOND)
-    assert clock.expiry(SECOND - 1, waiting) is None
-    entry = clock.expiry(SECOND, waiting)
+    assert clock.next_expiry_entry(SECOND - 1, waiting) is None
+    entry = clock.next_expiry_entry(SECOND, waiting)
     assert entry is not None
     told = decode_write(entry)
     assert isinstance(told, Stamped)
     assert told.at_us >= SECOND
-    assert clock.expiry(SECOND + 1, waiting) is None  # under way
-    assert clock.expiry(SECOND + ASK_AGAIN_US, waiting) is not None  # it must have been refused
+    assert clock.next_expiry_entry(SECOND + 1, waiting) is None  # under way
+    assert clock.next_expiry_entry(SECOND + PROPOSAL_RETRY_US, waiting) is not None  # it must have been refused

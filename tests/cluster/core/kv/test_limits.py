@@ -10,8 +10,8 @@ from cluster.core.kv.limits import (
     SESSION_WINDOW,
     TXN_BYTES_MAX,
     TXN_STEPS_MAX,
-    refusal_reason,
-    too_large,
+    size_error,
+    validation_error,
 )
 from cluster.core.kv.ops import (
     Acknowledge,
@@ -120,12 +120,12 @@ UNFIT: list[Operation | Command] = [
 
 @pytest.mark.parametrize("operation", FIT, ids=lambda operation: type(operation).__name__)
 def test_valid_operations_are_accepted(operation: Operation | Command) -> None:
-    assert refusal_reason(operation) == ""
+    assert validation_error(operation) == ""
 
 
 @pytest.mark.parametrize("operation", UNFIT, ids=lambda operation: type(operation).__name__)
 def test_invalid_operations_are_rejected(operation: Operation | Command) -> None:
-    assert refusal_reason(operation)
+    assert validation_error(operation)
 
 
 @pytest.mark.parametrize(
@@ -138,4 +138,4 @@ def test_invalid_command_in_the_log_fails_without_effect(command: Command) -> No
 
 
 def test_lone_surrogate_is_measured_without_raising() -> None:
-    assert too_large("\ud800", "") == ""
+    assert size_error("\ud800", "") == ""

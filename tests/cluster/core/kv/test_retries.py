@@ -9,7 +9,7 @@ import pytest
 from cluster.check.linearizability import check
 from cluster.check.violation import OK, VIOLATED
 from cluster.core.kv.ops import Cas, Get, InSession, Opened, OpenSession, Put, Reply, encode_write
-from cluster.core.kv.retries import NumberedWrite, Retries
+from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.kv.store import Store
 from cluster.core.policy import ClientPolicy
 from cluster.telemetry.control import HistoryLine
@@ -22,7 +22,7 @@ class Client:
     """Sends put, CAS and get requests for one key, one at a time, with one attempt per step."""
 
     def __init__(self, process: int, policy: ClientPolicy) -> None:
-        self.process, self.retries = process, Retries(policy)
+        self.process, self.retries = process, RetrySession(policy)
         self.asked: Put | Cas | Get | None = None
         self.wish: NumberedWrite | None = None
         self.attempt = 0
@@ -41,7 +41,7 @@ class World:
     def run(self) -> list[HistoryLine]:
         for client in self.clients:
             if client.retries.needs_session:
-                assert client.retries.opened(self.apply(client.retries.open_session_request()))
+                assert client.retries.handle_open_reply(self.apply(client.retries.open_session_request()))
         for _ in range(STEPS):
             client = self.dice.choice(self.clients)
             if client.asked is None:
@@ -75,7 +75,7 @@ class World:
         client.attempt += 1
         lost = self.dice.random()
         if lost >= self.loss / 2:
-            reply = self.apply(client.retries.ask(client.wish))
+            reply = self.apply(client.retries.build_request(client.wish))
             if lost >= self.loss:
                 return self.end(client, reply)
         if client.attempt >= client.retries.attempts:
@@ -84,7 +84,7 @@ class World:
 
     def end(self, client: Client, reply: Reply) -> None:
         assert client.wish is not None
-        client.retries.settle(client.wish)
+        client.retries.finish(client.wish)
         if reply.outcome == "unknown":
             self.tell(client, "info", None)
             client.process += CLIENTS  # that process has an operation pending forever
@@ -130,31 +130,31 @@ def test_retries_reduce_unknown_outcomes() -> None:
 
 
 def test_sequence_numbers_are_stable_and_never_reused() -> None:
-    retries = Retries(SAFE)
+    retries = RetrySession(SAFE)
     assert retries.needs_session
-    assert retries.opened(Reply("ok", body=Opened(9)))
+    assert retries.handle_open_reply(Reply("ok", body=Opened(9)))
     first, second = retries.begin(Put("a", "1")), retries.begin(Put("b", "1"))
-    assert retries.ask(first) == retries.ask(first) == InSession(9, 1, 1, Put("a", "1"))
-    retries.settle(second)
-    assert retries.ask(first) == InSession(9, 1, 1, Put("a", "1"))
-    retries.settle(first)
+    assert retries.build_request(first) == retries.build_request(first) == InSession(9, 1, 1, Put("a", "1"))
+    retries.finish(second)
+    assert retries.build_request(first) == InSession(9, 1, 1, Put("a", "1"))
+    retries.finish(first)
     third = retries.begin(Put("c", "1"))
-    assert retries.ask(third) == InSession(9, 3, 3, Put("c", "1"))
+    assert retries.build_request(third) == InSession(9, 3, 3, Put("c", "1"))
 
 
 def test_rejected_or_expired_session_is_reopened() -> None:
-    retries = Retries(SAFE)
-    assert not retries.opened(Reply("fail", error="not leader"))
-    retries.opened(Reply("ok", body=Opened(9)))
+    retries = RetrySession(SAFE)
+    assert not retries.handle_open_reply(Reply("fail", error="not leader"))
+    retries.handle_open_reply(Reply("ok", body=Opened(9)))
     assert not retries.needs_session
     old = retries.begin(Put("a", "1"))
-    retries.expired(old)
+    retries.mark_expired(old)
     assert retries.needs_session
-    retries.opened(Reply("ok", body=Opened(12)))
+    retries.handle_open_reply(Reply("ok", body=Opened(12)))
     new = retries.begin(Put("b", "1"))
-    retries.settle(old)
-    retries.expired(old)  # a late report about a previous session
-    assert retries.ask(new) == InSession(12, 1, 1, Put("b", "1"))
-    assert retries.ask(old) == InSession(9, 1, 1, Put("a", "1"))
-    assert not Retries(ONCE).needs_session
-    assert not Retries(BLIND).needs_session
+    retries.finish(old)
+    retries.mark_expired(old)  # a late report about a previous session
+    assert retries.build_request(new) == InSession(12, 1, 1, Put("b", "1"))
+    assert retries.build_request(old) == InSession(9, 1, 1, Put("a", "1"))
+    assert not RetrySession(ONCE).needs_session
+    assert not RetrySession(BLIND).needs_session

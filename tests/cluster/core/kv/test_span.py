@@ -12,21 +12,21 @@ TEXTS = st.text(st.characters(exclude_categories=["Cs"]), max_size=4) | st.text(
 
 @given(TEXTS, TEXTS)
 def test_prefix_range_contains_exactly_the_keys_with_the_prefix(prefix: str, key: str) -> None:
-    assert span.holds(*span.of_prefix(prefix), key) is key.startswith(prefix)
-    assert span.holds(*span.of_prefix(prefix), prefix + key)
+    assert span.contains(*span.of_prefix(prefix), key) is key.startswith(prefix)
+    assert span.contains(*span.of_prefix(prefix), prefix + key)
 
 
 @given(TEXTS, TEXTS)
 def test_a_key_range_holds_only_the_key(key: str, other: str) -> None:
-    assert span.holds(*span.of_key(key), key)
-    assert span.holds(*span.of_key(key), other) is (other == key)
+    assert span.contains(*span.of_key(key), key)
+    assert span.contains(*span.of_key(key), other) is (other == key)
 
 
 @given(st.lists(TEXTS, unique=True), TEXTS, st.none() | TEXTS)
 def test_slice_matches_the_keys_in_the_range(keys: list[str], first: str, end: str | None) -> None:
     ordered = sorted(keys)
     start, stop = span.slice_of(ordered, first, end)
-    assert ordered[start:stop] == [key for key in ordered if span.holds(first, end, key)]
+    assert ordered[start:stop] == [key for key in ordered if span.contains(first, end, key)]
 
 
 @given(TEXTS, TEXTS)

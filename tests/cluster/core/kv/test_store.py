@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.core.errors import LawBroken, ProtocolError
+from cluster.core.errors import InvariantViolation, ProtocolError
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX
 from cluster.core.kv.ops import Cas, Delete, KeyValue, Put, Reply, Write, decode_write, encode_write
 from cluster.core.kv.store import Store
@@ -74,7 +74,7 @@ def test_entries_apply_in_order_and_once() -> None:
     store = Store()
     store.apply(1, 1, 0, b"")
     for index in (1, 3):
-        with pytest.raises(LawBroken, match="in order"):
+        with pytest.raises(InvariantViolation, match="in order"):
             store.apply(index, 1, 0, b"")
 
 

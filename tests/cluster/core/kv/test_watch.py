@@ -11,7 +11,7 @@ from cluster.core.kv.watch import (
     BATCH_CHANGES_MAX,
     CREDIT,
     LAG_REVISIONS_MAX,
-    LOOK_MAX,
+    SCAN_CHANGES_MAX,
     WATCHERS_MAX,
     Watches,
     WatchReply,
@@ -113,7 +113,7 @@ def test_slow_watcher_is_cancelled_and_fast_one_continues() -> None:
 
 def test_long_history_is_delivered_incrementally() -> None:
     store, watches = Store(), Watches()
-    done(store, *(Put("other", "v") for _ in range(LOOK_MAX + 5)), Put("k", "found"))
+    done(store, *(Put("other", "v") for _ in range(SCAN_CHANGES_MAX + 5)), Put("k", "found"))
     watches.open(1, Watch("k", "k\0", revision=1), store)
     assert watches.advance(store) == []
     assert [each.value for each in changes(watches.advance(store))] == ["found"]
@@ -182,4 +182,4 @@ def test_each_change_is_delivered_exactly_once_at_any_pace() -> None:
             else:
                 watches.acknowledge(notice.token, 2)
     for token, (first, end) in spans.items():
-        assert told[token] == [change for change in store.history.changes if span.holds(first, end, change.key)]
+        assert told[token] == [change for change in store.history.changes if span.contains(first, end, change.key)]

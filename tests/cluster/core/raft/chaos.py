@@ -9,9 +9,9 @@ import random
 
 import msgspec
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.policy import RaftPolicy
-from cluster.core.raft.ready import AskRead, Change, Froze, Propose, Transfer
+from cluster.core.raft.ready import ChangeMembership, Froze, Propose, ReadIndex, TransferLeadership
 from cluster.core.types import MS, SECOND, NodeId, Role
 from tests.cluster.core.raft.monitors import (
     AckedWritesSurvive,
@@ -101,7 +101,7 @@ class Chaos:
         choices = self.rng.choices(list(self.verbs.values()), self.weights, k=steps)
         for happen in choices:
             happen()
-        self.peace()
+        self.heal_and_verify()
         members = self.world.members.values()
         self.done.steps, self.done.acked = steps, len(self.acked.acked)
         self.done.leaders = len(self.election.leaders)
@@ -112,7 +112,7 @@ class Chaos:
         self.done.reads = sum(len(m.reads) for m in members)
         return self.done
 
-    def peace(self) -> None:
+    def heal_and_verify(self) -> None:
         """Heal all faults, and check that the cluster elects a leader, converges and keeps acknowledged writes."""
         world = self.world
         world.cut.clear()
@@ -123,18 +123,18 @@ class Chaos:
             disk.auto = True
             world.persist(node, len(disk.waiting))
         if not self.world.policy.check_quorum:
-            self.turn_off_strangers()
+            self.stop_removed_nodes()
         world.run(4 * SECOND)
         leaders = [node for node in world.up() if world.raft(node).role is Role.LEADER]
         if len(leaders) != 1:
             raise Violation("a healthy cluster elects a leader", f"leaders: {leaders}")
-        self.acked.verify(world, world.raft(leaders[0]).config.everyone)
+        self.acked.verify(world, world.raft(leaders[0]).config.members)
 
-    def turn_off_strangers(self) -> None:
+    def stop_removed_nodes(self) -> None:
         """Stop removed nodes. Without PreVote and CheckQuorum, one unaware of its removal deposes every leader."""
         world = self.world
         newest = max(world.up(), key=lambda node: (world.raft(node).log.last_term, world.raft(node).last_index))
-        group = {newest, *world.raft(newest).config.everyone}
+        group = {newest, *world.raft(newest).config.members}
         for node in world.voters:
             if node not in group:
                 world.crash(node)
@@ -187,7 +187,7 @@ class Chaos:
         if node := self._leader():
             self.serial += 1
             self.fresh.ask(self.serial)
-            self.world.step(node, AskRead(self.serial, lease=self.rng.random() < 0.5))
+            self.world.step(node, ReadIndex(self.serial, lease=self.rng.random() < 0.5))
 
     def crash(self) -> None:
         if node := self._node():
@@ -218,7 +218,7 @@ class Chaos:
 
     def transfer(self) -> None:
         if node := self._leader():
-            self.world.step(node, Transfer(self.rng.choice(self.world.voters)))
+            self.world.step(node, TransferLeadership(self.rng.choice(self.world.voters)))
 
     def compact(self) -> None:
         if node := self._node():
@@ -234,7 +234,12 @@ class Chaos:
             wanted = tuple(self.rng.sample(nodes, self.rng.choice((1, 3, 3, 4))))
             rest = tuple(other for other in config.voters if other not in wanted)
             change = self.rng.choice(
-                (Change(add=one), Change(remove=one), Change(learn=one), Change(add=wanted, remove=rest))
+                (
+                    ChangeMembership(add=one),
+                    ChangeMembership(remove=one),
+                    ChangeMembership(learn=one),
+                    ChangeMembership(add=wanted, remove=rest),
+                )
             )
             self.world.step(node, change)
 
@@ -257,7 +262,7 @@ class Chaos:
             world.deliver()
         self.serial += 1
         self.fresh.ask(self.serial)
-        world.step(old, AskRead(self.serial, lease=True))
+        world.step(old, ReadIndex(self.serial, lease=True))
 
     def reign(self) -> None:
         """Elect a node with some voters and let its entries reach few or no followers, as in figure 8."""
@@ -293,6 +298,6 @@ def first_violation(policy: RaftPolicy, seeds: range, steps: int, chances: Chanc
     for seed in seeds:
         try:
             Chaos(seed, policy, chances).run(steps)
-        except (Violation, LawBroken) as error:
+        except (Violation, InvariantViolation) as error:
             return seed, str(error)
     return None

@@ -9,7 +9,15 @@ from collections.abc import Sequence
 from itertools import combinations
 
 from cluster.core.raft.membership import Membership, decode_membership
-from cluster.core.raft.messages import Appended, Entry, EntryKind, RaftMessage, RequestVote, Snapshot, Vote
+from cluster.core.raft.messages import (
+    AppendEntriesResponse,
+    Entry,
+    EntryKind,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+    Snapshot,
+)
 from cluster.core.raft.quorum import Outcome, vote_result
 from cluster.core.raft.ready import ReadReady, Ready
 from cluster.core.types import NodeId, Role
@@ -45,15 +53,15 @@ class VotesAreKept(Watcher):
 
     def sent(self, source: NodeId, target: NodeId, message: RaftMessage) -> None:
         disk = self.world.members[source].disk
-        if isinstance(message, (RequestVote, Vote)) and message.pre:
+        if isinstance(message, (RequestVote, RequestVoteResponse)) and message.pre:
             return
         if message.term > disk.hard.term:
             raise Violation("term is durable before it is spoken", f"{source} says {message}, disk {disk.hard}")
-        if isinstance(message, Vote) and message.granted:
+        if isinstance(message, RequestVoteResponse) and message.granted:
             first = self.votes.setdefault((source, message.term), target)
             if first != target:
                 raise Violation("one vote per term", f"{source} gave {first} and {target} its vote of {message.term}")
-        if isinstance(message, Appended) and message.accepted and message.match_index > disk.last_index:
+        if isinstance(message, AppendEntriesResponse) and message.accepted and message.match_index > disk.last_index:
             raise Violation("acknowledged entries are durable", f"{source} says {message}, has {disk.last_index}")
 
 
@@ -204,7 +212,7 @@ class QuorumsOverlap(Watcher):
 
 def disjoint(before: Membership, after: Membership) -> tuple[NodeId, ...] | None:
     """Return a quorum of one configuration whose complement is a quorum of the other, or None."""
-    nodes = sorted({*before.everyone, *after.everyone})
+    nodes = sorted({*before.members, *after.members})
     for size in range(len(nodes) + 1):
         for some in combinations(nodes, size):
             votes, others = dict.fromkeys(some, True), dict.fromkeys(set(nodes) - {*some}, True)

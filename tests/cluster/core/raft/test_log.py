@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.raft.log import Log
 from cluster.core.raft.messages import Entry
 from cluster.core.types import APPEND_BYTES_MAX, APPEND_ENTRIES_MAX
@@ -47,9 +47,9 @@ def test_runs_and_terms_follow_a_plain_list(batches: list[list[int]], cuts: list
 
 def test_the_consistency_check_accepts_only_the_same_term_at_the_same_place() -> None:
     log = Log(entries(1, 1, 3))
-    assert [log.holds(index, 1) for index in range(5)] == [False, True, True, False, False]
-    assert log.holds(0, 0)
-    assert log.holds(3, 3)
+    assert [log.matches(index, 1) for index in range(5)] == [False, True, True, False, False]
+    assert log.matches(0, 0)
+    assert log.matches(3, 3)
 
 
 def test_conflict_hint_is_first_index_of_conflicting_term_or_log_end() -> None:
@@ -70,27 +70,27 @@ def test_first_conflict_ignores_matching_entries() -> None:
 
 def test_up_to_date_comparison() -> None:
     log = Log(entries(1, 2, 2))
-    assert log.newer_than(9, 1)  # §5.4.1: the later last term wins, however long the other is
-    assert log.newer_than(2, 2)
-    assert not log.newer_than(3, 2)
-    assert not log.newer_than(1, 3)
+    assert log.is_more_up_to_date(9, 1)  # §5.4.1: the later last term wins, however long the other is
+    assert log.is_more_up_to_date(2, 2)
+    assert not log.is_more_up_to_date(3, 2)
+    assert not log.is_more_up_to_date(1, 3)
 
 
 def test_batch_respects_limits_but_is_never_empty() -> None:
     log = Log(entries(*[1] * (APPEND_ENTRIES_MAX + 5)))
-    assert len(log.sendable(1)) == APPEND_ENTRIES_MAX
-    assert len(log.sendable(APPEND_ENTRIES_MAX + 1)) == 5
-    assert log.sendable(APPEND_ENTRIES_MAX + 6) == ()
+    assert len(log.next_batch(1)) == APPEND_ENTRIES_MAX
+    assert len(log.next_batch(APPEND_ENTRIES_MAX + 1)) == 5
+    assert log.next_batch(APPEND_ENTRIES_MAX + 6) == ()
     third = Entry(1, 1, b"x" * (APPEND_BYTES_MAX // 3))
-    assert len(Log([third] * 5).sendable(1)) == 3
+    assert len(Log([third] * 5).next_batch(1)) == 3
     huge = Entry(1, 1, b"x" * (APPEND_BYTES_MAX + 1))
-    assert len(Log([huge] * 2).sendable(1)) == 1
+    assert len(Log([huge] * 2).next_batch(1)) == 1
 
 
 def test_truncation_outside_the_log_raises() -> None:
     log = Log(entries(1, 1))
     for index in (0, 3):
-        with pytest.raises(LawBroken):
+        with pytest.raises(InvariantViolation):
             log.truncate(index)
-    with pytest.raises(LawBroken):
+    with pytest.raises(InvariantViolation):
         log.term_at(3)

@@ -6,23 +6,32 @@ import random
 
 import pytest
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.machine import APPLY_MAX, NEVER, Raft
 from cluster.core.raft.membership import Membership
-from cluster.core.raft.messages import Append, Appended, Entry, HardState, RaftMessage, RequestVote, Snapshot, Vote
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    Entry,
+    HardState,
+    RaftMessage,
+    RequestVote,
+    RequestVoteResponse,
+    Snapshot,
+)
 from cluster.core.raft.ready import (
-    AskRead,
     Persist,
     Persisted,
     Propose,
     RaftInput,
+    ReadIndex,
     ReadReady,
     Ready,
     Received,
     Tick,
 )
-from cluster.core.raft.roles import ROLES, RoleEvent, role_after
+from cluster.core.raft.roles import ROLE_TRANSITIONS, RoleEvent, role_after
 from cluster.core.types import APPEND_ENTRIES_MAX, MS, Micros, Role
 
 VOTERS = ("n1", "n2", "n3")
@@ -50,7 +59,7 @@ def leader(voters: tuple[str, ...] = VOTERS) -> Raft:
     machine = raft(RaftPolicy(pre_vote=False), voters=voters)
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())
-    hear(machine, "n2", Vote(1, True), machine.deadline())
+    hear(machine, "n2", RequestVoteResponse(1, True), machine.deadline())
     assert machine.role is Role.LEADER
     return machine
 
@@ -71,7 +80,7 @@ def test_votes_from_non_members_and_self_are_not_counted() -> None:
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())
     for sender in ("n9", "n1"):
-        hear(machine, sender, Vote(1, True))
+        hear(machine, sender, RequestVoteResponse(1, True))
     assert (machine.role, machine.term) == (Role.CANDIDATE, 1)
 
 
@@ -81,8 +90,8 @@ def test_non_voter_does_not_campaign_and_follows_any_leader() -> None:
     assert machine.deadline() == NEVER
     assert step(machine, Tick(), 60_000 * MS) == [Ready()]
     # The node does not know n9: the configuration that lists it may be in these very entries (thesis §4.1).
-    (answer,) = hear(machine, "n9", Append(7, 0, 0, (), 0, 1))[-1].sends
-    assert answer == ("n9", Appended(7, True, 0, 0, 0, 1))
+    (answer,) = hear(machine, "n9", AppendEntries(7, 0, 0, (), 0, 1))[-1].sends
+    assert answer == ("n9", AppendEntriesResponse(7, True, 0, 0, 0, 1))
     assert (machine.leader, machine.term) == ("n9", 7)
 
 
@@ -95,45 +104,45 @@ def test_log_must_be_contiguous_with_snapshot() -> None:
 
 
 def test_two_leaders_in_one_term_violate_election_safety() -> None:
-    with pytest.raises(LawBroken, match="election safety"):
-        hear(leader(), "n2", Append(1, 0, 0, (), 0, 1))
+    with pytest.raises(InvariantViolation, match="election safety"):
+        hear(leader(), "n2", AppendEntries(1, 0, 0, (), 0, 1))
     machine = raft()
-    hear(machine, "n2", Append(1, 0, 0, (), 0, 1))
-    with pytest.raises(LawBroken, match="election safety"):
-        hear(machine, "n3", Append(1, 0, 0, (), 0, 1))
+    hear(machine, "n2", AppendEntries(1, 0, 0, (), 0, 1))
+    with pytest.raises(InvariantViolation, match="election safety"):
+        hear(machine, "n3", AppendEntries(1, 0, 0, (), 0, 1))
 
 
 def test_committed_entry_is_never_truncated() -> None:
     machine = raft(term=1, entries=3)
-    hear(machine, "n2", Append(1, 3, 1, (), 3, 1))
+    hear(machine, "n2", AppendEntries(1, 3, 1, (), 3, 1))
     assert machine.commit == 3
-    with pytest.raises(LawBroken, match="committed entries stay"):
-        hear(machine, "n3", Append(2, 1, 1, (Entry(2, 1, b""),), 0, 1))
-    with pytest.raises(LawBroken, match="leader completeness"):
-        hear(machine, "n3", Append(2, 2, 2, (), 0, 1))
+    with pytest.raises(InvariantViolation, match="committed entries stay"):
+        hear(machine, "n3", AppendEntries(2, 1, 1, (Entry(2, 1, b""),), 0, 1))
+    with pytest.raises(InvariantViolation, match="leader completeness"):
+        hear(machine, "n3", AppendEntries(2, 2, 2, (), 0, 1))
 
 
 def test_follower_commits_only_up_to_the_matched_index() -> None:
     machine = raft(term=1, entries=3)  # its third entry may not be the leader's
-    hear(machine, "n2", Append(2, 2, 1, (), commit=9, seq=1))
+    hear(machine, "n2", AppendEntries(2, 2, 1, (), commit=9, seq=1))
     assert machine.commit == 2
 
 
 def test_heartbeat_response_reports_the_durable_index() -> None:
     machine = raft(term=1)
     entry = Entry(1, 1, b"")
-    ready = machine.step(Received("n2", Append(1, 0, 0, (entry,), 0, 1)), 0)
+    ready = machine.step(Received("n2", AppendEntries(1, 0, 0, (entry,), 0, 1)), 0)
     assert not ready.sends
-    ready = machine.step(Received("n2", Append(1, 1, 1, (), 0, 2)), 0)
-    assert ready.sends == [("n2", Appended(1, True, 0, 0, 0, 2))]
+    ready = machine.step(Received("n2", AppendEntries(1, 1, 1, (), 0, 2)), 0)
+    assert ready.sends == [("n2", AppendEntriesResponse(1, True, 0, 0, 0, 2))]
     ready = machine.step(Persisted(1), 0)
-    assert ready.sends == [("n2", Appended(1, True, 1, 0, 0, 1))]
+    assert ready.sends == [("n2", AppendEntriesResponse(1, True, 1, 0, 0, 1))]
 
 
 def test_followers_at_one_position_share_one_message_object() -> None:
     machine = leader(tuple(f"n{number}" for number in range(1, 4)))
     for peer in ("n2", "n3"):
-        hear(machine, peer, Appended(1, True, 1, 0, 0, 1))
+        hear(machine, peer, AppendEntriesResponse(1, True, 1, 0, 0, 1))
     ready = machine.step(Propose((b"a", b"b")), 0)
     (_, first), (_, second) = ready.sends
     assert first is second
@@ -162,7 +171,7 @@ def test_a_tick_before_the_deadline_does_nothing() -> None:
 def test_long_log_is_applied_in_batches() -> None:
     count = APPLY_MAX + 10
     machine = raft(term=1, entries=count)
-    ready = machine.step(Received("n2", Append(1, count, 1, (), count, 1)), 5)
+    ready = machine.step(Received("n2", AppendEntries(1, count, 1, (), count, 1)), 5)
     assert len(ready.committed) == APPLY_MAX
     assert machine.deadline() == 0  # more is due at once
     ready = machine.step(Tick(), 5)
@@ -178,11 +187,11 @@ def test_a_single_voter_serves_by_itself() -> None:
     assert ready.persist is not None
     ready = machine.step(Persisted(ready.persist.token), due)
     assert machine.role is Role.LEADER
-    machine.step(AskRead(7), due)
+    machine.step(ReadIndex(7), due)
     assert ready.persist is not None
     ready = machine.step(Persisted(ready.persist.token), due)
     assert ready.reads == [ReadReady(7, 1)]
-    assert machine.step(AskRead(8), due).reads == [ReadReady(8, 1)]
+    assert machine.step(ReadIndex(8), due).reads == [ReadReady(8, 1)]
 
 
 def test_role_transition_table() -> None:
@@ -192,9 +201,9 @@ def test_role_transition_table() -> None:
         for role in Role
         if role not in (Role.OBSERVER, Role.LEARNER)
     )
-    assert [role for role, turn in ROLES if turn is RoleEvent.WON] == [Role.CANDIDATE]
-    assert [role for role, turn in ROLES if turn is RoleEvent.QUORUM_LOST] == [Role.LEADER]
-    with pytest.raises(LawBroken, match="by the table"):
+    assert [role for role, turn in ROLE_TRANSITIONS if turn is RoleEvent.WON] == [Role.CANDIDATE]
+    assert [role for role, turn in ROLE_TRANSITIONS if turn is RoleEvent.QUORUM_LOST] == [Role.LEADER]
+    with pytest.raises(InvariantViolation, match="by the table"):
         role_after(Role.FOLLOWER, RoleEvent.WON)
 
 
@@ -204,11 +213,11 @@ def test_old_term_entries_are_not_committed_by_counting() -> None:
     machine = raft(RaftPolicy(pre_vote=False), term=1, entries=count)
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())
-    hear(machine, "n2", Vote(2, True), machine.deadline())
+    hear(machine, "n2", RequestVoteResponse(2, True), machine.deadline())
     assert (machine.role, machine.term, machine.last_index) == (Role.LEADER, 2, count + 1)
-    hear(machine, "n2", Appended(2, True, APPEND_ENTRIES_MAX, 0, 0, 1))
+    hear(machine, "n2", AppendEntriesResponse(2, True, APPEND_ENTRIES_MAX, 0, 0, 1))
     assert machine.commit == 0
-    hear(machine, "n2", Appended(2, True, count + 1, 0, 0, 1))
+    hear(machine, "n2", AppendEntriesResponse(2, True, count + 1, 0, 0, 1))
     assert machine.commit == count + 1
 
 
@@ -216,23 +225,23 @@ def test_grant_from_an_earlier_pre_vote_is_not_counted() -> None:
     machine = raft()
     step(machine, Tick())
     step(machine, Tick(), machine.deadline())  # asks about term 1
-    hear(machine, "n2", Append(1, 0, 0, (), 0, 1), machine.deadline())
+    hear(machine, "n2", AppendEntries(1, 0, 0, (), 0, 1), machine.deadline())
     step(machine, Tick(), machine.deadline())  # asks about term 2
-    hear(machine, "n3", Vote(1, True, pre=True))
+    hear(machine, "n3", RequestVoteResponse(1, True, pre=True))
     assert (machine.role, machine.term) == (Role.PRECANDIDATE, 1)
-    hear(machine, "n3", Vote(2, True, pre=True))
+    hear(machine, "n3", RequestVoteResponse(2, True, pre=True))
     assert (machine.role, machine.term) == (Role.CANDIDATE, 2)
 
 
 def test_leader_lease_outlives_its_term() -> None:
     machine = raft()
-    hear(machine, "n2", Append(1, 0, 0, (), 0, 1), 0)
+    hear(machine, "n2", AppendEntries(1, 0, 0, (), 0, 1), 0)
     hear(
-        machine, "n3", Appended(2, False, 0, 0, 0, 0), 10 * MS
+        machine, "n3", AppendEntriesResponse(2, False, 0, 0, 0, 0), 10 * MS
     )  # a late answer: term 2 exists, and here nobody leads it
     assert (machine.term, machine.leader, machine.vote) == (2, None, None)
     ready = hear(machine, "n3", RequestVote(2, 9, 1), 149 * MS)[-1]
-    assert ready.sends == [("n3", Vote(2, False, reason="heard from a leader 149 ms ago"))]
+    assert ready.sends == [("n3", RequestVoteResponse(2, False, reason="heard from a leader 149 ms ago"))]
     assert machine.vote is None
     hear(machine, "n3", RequestVote(2, 9, 1), 150 * MS)
     assert machine.vote == "n3"

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from cluster.core.raft.mailbox import HELD_MAX, Mailbox
+from cluster.core.raft.mailbox import HELD_MAX, WriteTracker
 from cluster.core.raft.messages import HardState, TimeoutNow
 
 HARD = HardState(2, "n1")
 
 
-def box(durable: int = 5) -> Mailbox:
-    return Mailbox(HardState(), durable)
+def box(durable: int = 5) -> WriteTracker:
+    return WriteTracker(HardState(), durable)
 
 
 def test_nothing_waits_while_nothing_is_being_written() -> None:
@@ -18,48 +18,48 @@ def test_nothing_waits_while_nothing_is_being_written() -> None:
 
 def test_message_waits_for_hard_state_and_acknowledged_entries() -> None:
     mailbox = box()
-    hard = mailbox.post(HARD, covers=5, now=0)
-    entries = mailbox.post(None, covers=8, now=0)
-    later = mailbox.post(None, covers=9, now=0)
+    hard = mailbox.submit(HARD, covers=5, now=0)
+    entries = mailbox.submit(None, covers=8, now=0)
+    later = mailbox.submit(None, covers=9, now=0)
     assert mailbox.token_for_durable(0) == hard
     assert mailbox.token_for_durable(5) == hard
     assert mailbox.token_for_durable(7) == entries
     assert mailbox.token_for_durable(9) == later
-    assert mailbox.handed_out == HARD
+    assert mailbox.submitted_hard_state == HARD
 
 
 def test_token_acknowledges_all_earlier_writes() -> None:
     mailbox = box()
     for covers in (6, 7, 8):
-        mailbox.post(None, covers, now=covers)
+        mailbox.submit(None, covers, now=covers)
     mailbox.hold(2, "n2", TimeoutNow(1))
     mailbox.hold(3, "n2", TimeoutNow(2))
     mailbox.hold(1, "n3", TimeoutNow(3))
-    assert [(held.to, held.message.term) for held in mailbox.done(2)] == [("n2", 1), ("n3", 3)]
+    assert [(held.to, held.message.term) for held in mailbox.complete(2)] == [("n2", 1), ("n3", 3)]
     assert mailbox.durable_index == 7
     assert mailbox.oldest_us() == 8
-    assert [held.message.term for held in mailbox.done(3)] == [2]
+    assert [held.message.term for held in mailbox.complete(3)] == [2]
     assert mailbox.oldest_us() is None
 
 
 def test_truncation_reduces_coverage_of_writes_in_flight() -> None:
     mailbox = box()
-    old = mailbox.post(None, covers=9, now=0)
-    mailbox.truncated(4)
-    new = mailbox.post(None, covers=6, now=0)
+    old = mailbox.submit(None, covers=9, now=0)
+    mailbox.record_truncation(4)
+    new = mailbox.submit(None, covers=6, now=0)
     assert mailbox.durable_index == 3
-    mailbox.done(old)
+    mailbox.complete(old)
     assert mailbox.durable_index == 3
-    mailbox.done(new)
+    mailbox.complete(new)
     assert mailbox.durable_index == 6
 
 
 def test_hung_disk_reports_a_stall_and_bounds_held_messages() -> None:
     mailbox = box()
-    mailbox.post(None, 6, now=100)
-    mailbox.post(None, 7, now=500)
-    assert not mailbox.stalled(699, 600)
-    assert mailbox.stalled(700, 600)
+    mailbox.submit(None, 6, now=100)
+    mailbox.submit(None, 7, now=500)
+    assert not mailbox.is_stalled(699, 600)
+    assert mailbox.is_stalled(700, 600)
     for term in range(HELD_MAX + 10):
         mailbox.hold(1, "n2", TimeoutNow(term))
-    assert len(mailbox.done(1)) == HELD_MAX
+    assert len(mailbox.complete(1)) == HELD_MAX

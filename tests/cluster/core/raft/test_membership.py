@@ -7,7 +7,13 @@ from itertools import pairwise
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.core.raft.membership import History, Membership, decode_membership, encode_membership, next_configuration
+from cluster.core.raft.membership import (
+    ConfigurationHistory,
+    Membership,
+    decode_membership,
+    encode_membership,
+    next_configuration,
+)
 from tests.cluster.core.raft.monitors import disjoint
 from tests.cluster.examples import scaled_examples
 
@@ -83,12 +89,12 @@ def test_configuration_round_trips_through_encoding() -> None:
     membership = Membership(("n1",), ("n2", "n10"), ("n3",), ("n1", "n3"))
     assert decode_membership(encode_membership(membership)) == membership
     assert str(membership) == "n1, outgoing n2 n10, learners n3, target n1 n3"
-    assert membership.everyone == ("n1", "n2", "n3", "n10")
+    assert membership.members == ("n1", "n2", "n3", "n10")
 
 
 def test_history_supports_truncation_and_compaction() -> None:
     first, second, third = (Membership((f"n{number}",)) for number in (1, 2, 3))
-    history = History(0, first)
+    history = ConfigurationHistory(0, first)
     history.add(5, second)
     history.add(9, third)
     assert [history.at(index) for index in (0, 4, 5, 8, 9, 50)] == [first, first, second, second, third, third]

@@ -6,18 +6,25 @@ import random
 
 import pytest
 
-from cluster.core.errors import LawBroken
+from cluster.core.errors import InvariantViolation
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.in_flight import SnapshotStream
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.membership import Membership
-from cluster.core.raft.messages import Append, Appended, HardState, Install, Installing, Snapshot
+from cluster.core.raft.messages import (
+    AppendEntries,
+    AppendEntriesResponse,
+    HardState,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    Snapshot,
+)
 from cluster.core.raft.ready import Compact, Persisted, Propose, Received
-from cluster.core.types import MS, SNAPSHOT_BYTES_MAX, SNAPSHOT_PIECE_BYTES, SNAPSHOT_PIECES_MAX
+from cluster.core.types import MS, SNAPSHOT_BYTES_MAX, SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNKS_MAX
 from tests.cluster.core.raft.transcript import Luck
 from tests.cluster.core.raft.world import World
 
-PIECE = SNAPSHOT_PIECE_BYTES
+PIECE = SNAPSHOT_CHUNK_BYTES
 GROUP = Membership(("n1", "n2", "n3"))
 
 
@@ -71,21 +78,21 @@ def test_chunks_in_flight_are_bounded_and_silent_follower_gets_none() -> None:
     for _ in range(3):
         world.tick("n1", 50 * MS)
     asked = list(world.links["n1", "n3"])
-    assert [len(message.data) for message in asked if isinstance(message, Install)] == [0, 0, 0]
+    assert [len(message.data) for message in asked if isinstance(message, InstallSnapshot)] == [0, 0, 0]
     world.deliver(("n1", "n3"))
     world.deliver(("n3", "n1"))
-    pieces = [message for message in world.links["n1", "n3"] if isinstance(message, Install) and message.data]
-    assert [piece.offset for piece in pieces] == [number * PIECE for number in range(SNAPSHOT_PIECES_MAX)]
+    pieces = [message for message in world.links["n1", "n3"] if isinstance(message, InstallSnapshot) and message.data]
+    assert [piece.offset for piece in pieces] == [number * PIECE for number in range(SNAPSHOT_CHUNKS_MAX)]
 
 
 def test_heartbeat_response_reveals_lost_chunks() -> None:
     stream = SnapshotStream(Snapshot(9, 1, GROUP, bytes(3 * PIECE)))
-    assert [stream.next_piece() is not None for _ in range(4)] == [True, True, True, False]
-    stream.asked(seq=7)
-    stream.answered(held=PIECE, seq=6)  # answers an older question: the rest may still be on its way
-    assert stream.next_piece() is None
-    stream.answered(held=PIECE, seq=7)
-    assert stream.next_piece() == (PIECE, bytes(PIECE))
+    assert [stream.next_chunk() is not None for _ in range(4)] == [True, True, True, False]
+    stream.record_heartbeat(seq=7)
+    stream.record_response(held=PIECE, seq=6)  # answers an older question: the rest may still be on its way
+    assert stream.next_chunk() is None
+    stream.record_response(held=PIECE, seq=7)
+    assert stream.next_chunk() == (PIECE, bytes(PIECE))
 
 
 def follower() -> Raft:
@@ -93,14 +100,14 @@ def follower() -> Raft:
 
 
 def install(index: int, data: bytes, offset: int = 0, total: int = 0, term: int = 1) -> Received:
-    return Received("n2", Install(term, index, 1, GROUP, total or len(data), offset, data, 1))
+    return Received("n2", InstallSnapshot(term, index, 1, GROUP, total or len(data), offset, data, 1))
 
 
 def test_chunk_of_another_snapshot_restarts_the_transfer() -> None:
     machine = follower()
     machine.step(install(5, b"aa", total=4), 0)
-    assert machine.step(install(6, b"bb", total=4), 0).sends == [("n2", Installing(1, 6, 2, 1))]
-    assert machine.step(install(5, b"aa", offset=2, total=4), 0).sends == [("n2", Installing(1, 5, 0, 1))]
+    assert machine.step(install(6, b"bb", total=4), 0).sends == [("n2", InstallSnapshotResponse(1, 6, 2, 1))]
+    assert machine.step(install(5, b"aa", offset=2, total=4), 0).sends == [("n2", InstallSnapshotResponse(1, 5, 0, 1))]
     machine.step(install(5, b"aa", total=4), 0)
     ready = machine.step(install(5, b"cc", offset=2, total=4), 0)
     assert ready.snapshot == Snapshot(5, 1, GROUP, b"aacc")
@@ -112,19 +119,19 @@ def test_new_leader_restarts_the_transfer_and_old_leader_is_rejected() -> None:
     ready = machine.step(install(5, b"cc", offset=2, total=4, term=2), 0)
     assert ready.snapshot is None
     ready = machine.step(Persisted(ready.persist.token if ready.persist else 0), 0)
-    assert ready.sends == [("n2", Installing(2, 5, 0, 1))]
+    assert ready.sends == [("n2", InstallSnapshotResponse(2, 5, 0, 1))]
     assert machine.step(install(5, b"cc", offset=2, total=4, term=1), 0).sends == [
-        ("n2", Appended(2, False, 5, 0, 0, 1))
+        ("n2", AppendEntriesResponse(2, False, 5, 0, 0, 1))
     ]
 
 
 def test_a_snapshot_is_bounded() -> None:
-    with pytest.raises(LawBroken, match="snapshots are bounded"):
+    with pytest.raises(InvariantViolation, match="snapshots are bounded"):
         follower().step(install(5, b"", total=SNAPSHOT_BYTES_MAX + 1), 0)
 
 
 def test_a_snapshot_covers_only_what_is_applied() -> None:
     machine = follower()
-    machine.step(Received("n2", Append(1, 0, 0, (), 0, 1)), 0)
-    with pytest.raises(LawBroken, match="covers what is applied"):
+    machine.step(Received("n2", AppendEntries(1, 0, 0, (), 0, 1)), 0)
+    with pytest.raises(InvariantViolation, match="covers what is applied"):
         machine.step(Compact(1, b""), 0)

@@ -35,7 +35,15 @@ import msgspec
 
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft.messages import Entry, EntryKind
-from cluster.core.raft.ready import AskRead, Change, Froze, Propose, RaftInput, ReadReady, Transfer
+from cluster.core.raft.ready import (
+    ChangeMembership,
+    Froze,
+    Propose,
+    RaftInput,
+    ReadIndex,
+    ReadReady,
+    TransferLeadership,
+)
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from tests.cluster.core.raft.world import Disk, Link, World
@@ -125,7 +133,7 @@ class Script:
         node, rest = words[0], " ".join(words[1:])
         asked, _, wanted = rest.partition(" => ")
         by_sign = {sign: tuple(word[1:] for word in asked.split() if word[0] == sign) for sign in "+-~"}
-        ready = self.w.step(node, Change(by_sign["+"], by_sign["-"], by_sign["~"]))
+        ready = self.w.step(node, ChangeMembership(by_sign["+"], by_sign["-"], by_sign["~"]))
         got = f"accepted {ready.accepted[0]}" if ready.accepted else f"refused {ready.refused}"
         assert not wanted or wanted == got, f"wanted {wanted!r}, got {got!r}"
 
@@ -258,9 +266,9 @@ COMMANDS: dict[str, Callable[[Script, list[str]], None]] = {
     "propose": Script.propose,
     "change": Script.change,
     "group": Script.group,
-    "read": lambda s, w: _step(s, w[0], AskRead(int(w[1]), w[2:] == ["lease"])),
+    "read": lambda s, w: _step(s, w[0], ReadIndex(int(w[1]), w[2:] == ["lease"])),
     "read?": Script.was_read,
-    "transfer": lambda s, w: _step(s, w[0], Transfer(w[1])),
+    "transfer": lambda s, w: _step(s, w[0], TransferLeadership(w[1])),
     "freeze": lambda s, w: freeze(s.w, w[0], time_of(w[1])),
     "crash": lambda s, w: s.w.crash(w[0]),
     "restart": lambda s, w: s.w.start(w[0]),

@@ -21,12 +21,12 @@ from cluster.core.raft.ready import (
     RaftEvent,
     RaftInput,
     ReadReady,
-    ReadRefused,
+    ReadRejected,
     Ready,
     Received,
     Tick,
 )
-from cluster.core.types import Dice, Micros, NodeId
+from cluster.core.types import Micros, NodeId, Rng
 
 Link = tuple[NodeId, NodeId]
 
@@ -88,7 +88,7 @@ class Member:
         self.events: list[RaftEvent] = []
         self.state = b""  # what the state machine holds: all commands so far
         self.applied: list[tuple[int, Entry]] = []
-        self.reads: dict[int, ReadReady | ReadRefused] = {}
+        self.reads: dict[int, ReadReady | ReadRejected] = {}
 
 
 class Watcher:
@@ -114,7 +114,7 @@ class World:
         self,
         count: int,
         policy: RaftPolicy,
-        dice: dict[NodeId, Dice],
+        dice: dict[NodeId, Rng],
         watchers: Sequence[Watcher] = (),
         founders: int = 0,
     ) -> None:

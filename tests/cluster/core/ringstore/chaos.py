@@ -14,10 +14,10 @@ from __future__ import annotations
 import msgspec
 
 from cluster.core.policy import Policy, RingstorePolicy
-from cluster.core.ringstore.cells import Cell, wins
+from cluster.core.ringstore.cells import Cell, supersedes
 from cluster.core.ringstore.messages import Read, Reply, Write
 from cluster.core.types import MS
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from tests.cluster.core.ringstore.world import WALL_0, World, members
 
 KEYS = 8
@@ -29,7 +29,7 @@ QUIET_MS = 6_000
 WRITE_PATIENCE_MS = 700
 
 
-class Made(msgspec.Struct):
+class ClientWrite(msgspec.Struct):
     """One write of a client: when it began, its stamp, and when it was first acknowledged."""
 
     began: int
@@ -53,7 +53,7 @@ class Client:
 
     def __init__(self, chaos: Chaos, number: int) -> None:
         self.chaos, self.number = chaos, number
-        self.dice = SeededDice(chaos.world.seed, "client", number)
+        self.dice = SeededRng(chaos.world.seed, "client", number)
         self.last = 0
 
     def next(self) -> None:
@@ -64,7 +64,7 @@ class Client:
         if self.dice.chance(0.4):
             stamp = self.stamp()
             value = f"{self.number}.{stamp}"
-            self.chaos.made[value] = Made(world.now, stamp)
+            self.chaos.made[value] = ClientWrite(world.now, stamp)
             self.write(Write(key, {"v": value}, self.chaos.write_level, stamp), 5)
         else:
             self.read(key)
@@ -93,7 +93,7 @@ class Client:
             if reply is not None and reply.outcome == "ok":
                 cell = reply.cells.get("v")
                 self.chaos.outcome.backwards += cell is not None and cell.value in replaced
-                self.chaos.judge(key, cell, acked, seen, began)
+                self.chaos.check_read(key, cell, acked, seen, began)
             self.pause()
 
         self.chaos.world.ask(self.node(), Read(key, self.chaos.read_level), heard)
@@ -127,11 +127,11 @@ class Chaos:
         self.world = World(seed, Policy(ringstore=policy), members(nodes))
         if slow_disks:
             self.world.disk_us = SLOW_DISK_US
-        self.dice = SeededDice(seed, "chaos")
+        self.dice = SeededRng(seed, "chaos")
         self.newest_acked: dict[str, Cell] = {}
         self.newest_seen: dict[str, Cell] = {}
         self.replaced: dict[str, set[str | None]] = {}  # key -> values that a later read found replaced
-        self.made: dict[str, Made] = {}  # value -> its write
+        self.made: dict[str, ClientWrite] = {}  # value -> its write
         self.latest_begun: dict[str, int] = {}  # of the acknowledged writes of a key
         self.outcome = Outcome()
         self.ends = 0
@@ -144,7 +144,7 @@ class Chaos:
             Client(self, number).next()
         while world.now < self.ends:
             world.run_ms(self.dice.between(100, 900))
-            self.trouble()
+            self.inject_fault()
         world.cut.clear()
         for process in world.processes.values():
             if process.node is None:
@@ -155,7 +155,7 @@ class Chaos:
         self.look_at_disks()
         return self.outcome
 
-    def trouble(self) -> None:
+    def inject_fault(self) -> None:
         """Change one process or link at random. Most faults are healed again soon."""
         world = self.world
         process = self.dice.choice(tuple(world.processes.values()))
@@ -185,13 +185,13 @@ class Chaos:
         made.acked = made.acked or self.world.now
         self.latest_begun[key] = max(self.latest_begun.get(key, 0), made.began)
 
-    def judge(self, key: str, cell: Cell | None, acked: Cell | None, seen: Cell | None, began: int) -> None:
+    def check_read(self, key: str, cell: Cell | None, acked: Cell | None, seen: Cell | None, began: int) -> None:
         """Check a read. `began` is the latest start time among the writes acknowledged before it."""
         self.outcome.reads += 1
         overtaken = cell is not None and 0 < self.made[cell.value or ""].acked < began
         self.outcome.stale += overtaken or older(cell, acked)
         self.outcome.backwards += older(cell, seen)
-        if cell is not None and seen is not None and wins(cell, seen) and cell.value != seen.value:
+        if cell is not None and seen is not None and supersedes(cell, seen) and cell.value != seen.value:
             self.replaced.setdefault(key, set()).add(seen.value)
         if cell is not None:
             self.newest_seen[key] = newer(self.newest_seen.get(key), cell)
@@ -217,8 +217,8 @@ class Chaos:
 
 
 def older(cell: Cell | None, than: Cell | None) -> bool:
-    return than is not None and (cell is None or wins(than, cell))
+    return than is not None and (cell is None or supersedes(than, cell))
 
 
 def newer(one: Cell | None, other: Cell) -> Cell:
-    return other if one is None or wins(other, one) else one
+    return other if one is None or supersedes(other, one) else one

@@ -8,8 +8,8 @@ import pytest
 from cluster.core.ringstore import machine
 from cluster.core.ringstore.messages import Applied, Fetch, Mutate
 from cluster.core.ringstore.placement import Placement, Replicas
-from cluster.core.ringstore.read_coordinator import ReadCoordinator, answer_to
-from cluster.core.ringstore.ring import Member, Standing
+from cluster.core.ringstore.read_coordinator import ReadCoordinator, build_fetch_response
+from cluster.core.ringstore.ring import Member, MemberStatus
 from cluster.core.ringstore.streaming import Streams
 from cluster.core.ringstore.topology import Topology
 
@@ -18,7 +18,9 @@ def removes_at_once(patch: pytest.MonkeyPatch) -> None:
     """Remove a member before any node has streamed its ranges."""
 
     def remove(self: Topology, node: str) -> None:
-        self._publish_removal(node, msgspec.structs.replace(self._state.placement.ring[node], standing=Standing.LEFT))
+        self._publish_removal(
+            node, msgspec.structs.replace(self._state.placement.ring[node], standing=MemberStatus.LEFT)
+        )
 
     patch.setattr(Topology, "remove", remove)
 
@@ -52,7 +54,7 @@ def answers_for_others(patch: pytest.MonkeyPatch) -> None:
     """A replica answers reads of a range that it has lost."""
 
     def fetch(store: machine.RingStore, sender: str, message: Fetch) -> None:
-        store._state.send(sender, answer_to(message, store.row(message.key)))
+        store._state.send(sender, build_fetch_response(message, store.row(message.key)))
 
     patch.setitem(machine._MESSAGES, Fetch, fetch)
 
@@ -73,7 +75,7 @@ def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
     fill = Topology._stream_pending_ranges
 
     def come_back(self: Topology, left: Member) -> None:
-        joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=Standing.JOINING)
+        joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
         self._forget()
         self._state.update_ring(((self._state.node, joining),))
         self._state.persist(lambda: self._announce_joining(joining))

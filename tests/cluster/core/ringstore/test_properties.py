@@ -72,7 +72,7 @@ def removed_alive(chaos: Chaos) -> int:
     return count
 
 
-class Mistake(msgspec.Struct):
+class InjectedBug(msgspec.Struct):
     """An injected bug. `shows` is positive when it is detected. The search starts at the known good seed `first`."""
 
     shows: Callable[[Chaos], int]
@@ -86,35 +86,35 @@ def but(policy: RingstorePolicy = POLICY, **changes: Any) -> RingstorePolicy:
     return msgspec.structs.replace(policy, **changes)
 
 
-MISTAKES = {
-    "consistency level ONE": Mistake(lambda c: c.outcome.stale, how={"levels": ("ONE", "ONE")}),
-    "ack before fsync": Mistake(lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}),
-    "coordinator timestamps": Mistake(lambda c: c.outcome.stale, but(coordinator_stamps=True), first=19),
-    "new timestamp on retry": Mistake(lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9),
-    "repair with new timestamps": Mistake(lambda c: c.outcome.invented, but(repair_with_new_stamps=True)),
-    "no read repair": Mistake(lambda c: c.outcome.backwards, but(read_repair="off"), first=13),
-    "neither hints nor anti-entropy": Mistake(lambda c: c.outcome.apart, but(hints="off", repair_every_us=0)),
-    "removed on suspicion": Mistake(removed_alive, REMOVES, FIVE),
-    "removal before streaming": Mistake(
+INJECTED_BUGS = {
+    "consistency level ONE": InjectedBug(lambda c: c.outcome.stale, how={"levels": ("ONE", "ONE")}),
+    "ack before fsync": InjectedBug(lambda c: c.outcome.lost, but(ack_before_fsync=True), {"slow_disks": True}),
+    "coordinator timestamps": InjectedBug(lambda c: c.outcome.stale, but(coordinator_stamps=True), first=19),
+    "new timestamp on retry": InjectedBug(lambda c: c.outcome.backwards, how={"restamp": True, "keys": 2}, first=9),
+    "repair with new timestamps": InjectedBug(lambda c: c.outcome.invented, but(repair_with_new_stamps=True)),
+    "no read repair": InjectedBug(lambda c: c.outcome.backwards, but(read_repair="off"), first=13),
+    "neither hints nor anti-entropy": InjectedBug(lambda c: c.outcome.apart, but(hints="off", repair_every_us=0)),
+    "removed on suspicion": InjectedBug(removed_alive, REMOVES, FIVE),
+    "removal before streaming": InjectedBug(
         lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.removes_at_once, first=12
     ),
-    "serves before streaming ends": Mistake(
+    "serves before streaming ends": InjectedBug(
         lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.serves_before_it_is_filled, first=4
     ),
-    "reads leave out pending replicas": Mistake(
+    "reads leave out pending replicas": InjectedBug(
         lambda c: c.outcome.backwards, REMOVES, CROWDED, plant=mistakes.answers_before_pending_replicas_know, first=9
     ),
-    "writes skip pending replicas": Mistake(
+    "writes skip pending replicas": InjectedBug(
         lambda c: c.outcome.stale, REMOVES, CROWDED, plant=mistakes.writes_to_natural_replicas_only, first=9
     ),
 }
 # The default tier runs the bugs that a policy setting injects. The others are injected by test code.
-POLICY_BUGS = [name for name, bug in MISTAKES.items() if bug.plant is None and bug.policy is not POLICY]
+POLICY_BUGS = [name for name, bug in INJECTED_BUGS.items() if bug.plant is None and bug.policy is not POLICY]
 
 
-@pytest.mark.parametrize("name", exhaustive_except(MISTAKES, POLICY_BUGS))
+@pytest.mark.parametrize("name", exhaustive_except(INJECTED_BUGS, POLICY_BUGS))
 def test_each_injected_bug_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    mistake = MISTAKES[name]
+    mistake = INJECTED_BUGS[name]
     if mistake.plant is not None:
         mistake.plant(monkeypatch)
     for seed in range(mistake.first, mistake.first + 60):

@@ -6,8 +6,8 @@ import pytest
 
 from cluster.core.policy import Policy, RingstorePolicy
 from cluster.core.ringstore.messages import Read, Write
-from cluster.core.ringstore.ready import Named
-from cluster.core.ringstore.ring import Member, Standing, even_tokens
+from cluster.core.ringstore.ready import SeedsDiscovered
+from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
 from tests.cluster.core.ringstore.world import World
 
 NAMES = [f"n{i}" for i in range(1, 10)]
@@ -17,7 +17,7 @@ KEYS = [f"k{i}" for i in range(30)]
 def racks() -> dict[str, Member]:
     """Assign three consecutive nodes to each rack. Racks alternate on the ring."""
     tokens = even_tokens([name for turn in range(3) for name in NAMES[turn::3]])
-    return {name: Member(1, Standing.NORMAL, "dc1", f"r{i // 3 + 1}", tokens[name]) for i, name in enumerate(NAMES)}
+    return {name: Member(1, MemberStatus.NORMAL, "dc1", f"r{i // 3 + 1}", tokens[name]) for i, name in enumerate(NAMES)}
 
 
 def stopped(*seeds: str, **policy) -> World:
@@ -125,19 +125,19 @@ def test_registry_replaces_one_seed_with_another() -> None:
     start(lab, *NAMES[1:])
     lab.run_ms(500)
     for name in NAMES[1:]:
-        lab.processes[name].take(Named(("n1",)))
+        lab.processes[name].take(SeedsDiscovered(("n1",)))
     lab.run_ms(1_500)
     assert (running(lab), went_up(lab)) == (NAMES[1:], {})
     since = lab.now // 1_000
     for name in NAMES[1:]:
-        lab.processes[name].take(Named(("n5",)))
+        lab.processes[name].take(SeedsDiscovered(("n5",)))
     lab.run_ms(300)
     up = went_up(lab)
     assert up.keys() == {*NAMES[1:]}
     assert up["n5"] == since
     assert [lab.traced("shadow").count({"asks": [seed]}) for seed in ("n1", "n5")] == [8, 7]
     assert serves(lab)
-    lab.processes["n2"].take(Named(("n3",)))  # it serves: that is nothing to it
+    lab.processes["n2"].take(SeedsDiscovered(("n3",)))  # it serves: that is nothing to it
     assert serves(lab)
 
 

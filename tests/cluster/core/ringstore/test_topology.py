@@ -7,11 +7,11 @@ import pytest
 
 from cluster.core.policy import DetectPolicy, Policy, RingstorePolicy
 from cluster.core.ringstore.machine import RingStore
-from cluster.core.ringstore.messages import Read, Reply, RingAsk, Write
-from cluster.core.ringstore.ready import RingHeard, StoreInput, SuspicionsChanged, Tick, Trace
-from cluster.core.ringstore.ring import Standing
+from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
+from cluster.core.ringstore.ready import RingUpdate, StoreInput, SuspicionsChanged, Tick, Trace
+from cluster.core.ringstore.ring import MemberStatus
 from cluster.core.types import MS
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 from tests.cluster.core.ringstore.world import World, members
 
 
@@ -23,8 +23,8 @@ def group(*, removes: bool, seed: int = 1, **more) -> World:
     return lab
 
 
-def standings(lab: World, seen_by: str) -> dict[str, tuple[int, Standing]]:
-    reply = lab.call(seen_by, RingAsk())
+def standings(lab: World, seen_by: str) -> dict[str, tuple[int, MemberStatus]]:
+    reply = lab.call(seen_by, RingRequest())
     assert reply is not None
     return {node: (member.epoch, member.standing) for node, member in reply.ring.items()}
 
@@ -47,14 +47,14 @@ def test_removal_of_a_paused_node_loses_later_acknowledged_writes() -> None:
     lab.processes["n3"].pause()
     heard = write_through(lab, "n3", 100)
     lab.run_ms(400)
-    assert standings(lab, "n1")["n3"][1] >= Standing.REMOVING
+    assert standings(lab, "n1")["n3"][1] >= MemberStatus.REMOVING
     lab.processes["n3"].resume()
     lab.run_ms(5_000)
     acknowledged = [key for key, reply in heard.items() if reply is not None and reply.outcome == "ok"]
     held = {key for process in lab.processes.values() for key in process.disk.rows}
     assert len(acknowledged) > 50
     assert not held & set(acknowledged)
-    assert standings(lab, "n1")["n3"] == (2, Standing.NORMAL)
+    assert standings(lab, "n1")["n3"] == (2, MemberStatus.NORMAL)
 
 
 @pytest.mark.parametrize("notices", [True, False])
@@ -84,7 +84,7 @@ def test_suspected_node_keeps_its_ranges_and_rows() -> None:
     held = {key for process in lab.processes.values() for key in process.disk.rows}
     assert len(acknowledged) == 100
     assert held >= set(acknowledged)
-    assert standings(lab, "n1")["n3"] == (1, Standing.NORMAL)
+    assert standings(lab, "n1")["n3"] == (1, MemberStatus.NORMAL)
 
 
 def test_ranges_of_a_dead_node_move_to_others_and_return_with_it() -> None:
@@ -94,11 +94,11 @@ def test_ranges_of_a_dead_node_move_to_others_and_return_with_it() -> None:
         assert lab.call(f"n{number % 6 + 1}", Write(key, {"v": "1"}, "ALL")).outcome == "ok"
     lab.processes["n4"].kill()
     lab.run_ms(5_000)
-    assert standings(lab, "n1")["n4"] == (1, Standing.LEFT)
+    assert standings(lab, "n1")["n4"] == (1, MemberStatus.LEFT)
     assert all(lab.call("n2", Read(key, "ALL")).cells["v"].value == "1" for key in keys)
     lab.processes["n4"].start()
     lab.run_ms(5_000)
-    assert {standings(lab, node)["n4"] for node in lab.processes} == {(2, Standing.NORMAL)}
+    assert {standings(lab, node)["n4"] for node in lab.processes} == {(2, MemberStatus.NORMAL)}
     assert all(lab.call("n4", Read(key, "ALL")).cells["v"].value == "1" for key in keys)
     assert lab.processes["n4"].disk.rows.keys() == {
         key for key in keys if "n4" in lab.processes["n1"].node.store.placement.of(key).natural
@@ -136,7 +136,7 @@ def test_rejoin_completes_after_a_kill_during_the_rejoin(after_ms: int) -> None:
     returning.kill()
     returning.start()
     lab.run_ms(5_000)
-    assert {standings(lab, node)["n4"] for node in lab.processes} == {(2, Standing.NORMAL)}
+    assert {standings(lab, node)["n4"] for node in lab.processes} == {(2, MemberStatus.NORMAL)}
     assert all(lab.call("n4", Read(key, "ALL")).cells["v"].value == "1" for key in keys)
 
 
@@ -148,16 +148,16 @@ def test_removal_waits_for_a_dead_member_only_if_it_gains_ranges(dies: str, wait
         lab.run_ms(1)
     lab.processes[dies].kill()
     lab.run_ms(10_000)
-    assert standings(lab, "n1")["n6"][1] is (Standing.REMOVING if waits else Standing.LEFT)
-    assert standings(lab, "n1")[dies][1] is (Standing.NORMAL if waits else Standing.LEFT)
+    assert standings(lab, "n1")["n6"][1] is (MemberStatus.REMOVING if waits else MemberStatus.LEFT)
+    assert standings(lab, "n1")[dies][1] is (MemberStatus.NORMAL if waits else MemberStatus.LEFT)
     lab.processes[dies].start()
     lab.run_ms(5_000)
-    assert standings(lab, "n1")["n6"][1] is Standing.LEFT
+    assert standings(lab, "n1")["n6"][1] is MemberStatus.LEFT
 
 
 def removals(*inputs: tuple[int, StoreInput]) -> list[tuple[int, str]]:
     """Feed timed suspicions to `n1` in a ring of five, and return its removals with their times in milliseconds."""
-    store = RingStore("n1", members(5), RingstorePolicy(removal_on_suspicion=True), SeededDice(1, "n1"), 1)
+    store = RingStore("n1", members(5), RingstorePolicy(removal_on_suspicion=True), SeededRng(1, "n1"), 1)
     effects = [(ms, effect) for ms, input in inputs for effect in store.step(input, ms * MS, ms * MS)]
     return [
         (ms, effect.fields["of"]) for ms, effect in effects if isinstance(effect, Trace) and effect.event == "removing"
@@ -168,14 +168,14 @@ def dead(*nodes: str) -> SuspicionsChanged:
     return SuspicionsChanged(frozenset(nodes))
 
 
-def stands(node: str, standing: Standing) -> RingHeard:
-    return RingHeard(((node, msgspec.structs.replace(members(5)[node], standing=standing)),))
+def stands(node: str, standing: MemberStatus) -> RingUpdate:
+    return RingUpdate(((node, msgspec.structs.replace(members(5)[node], standing=standing)),))
 
 
 def test_each_suspicion_has_its_own_decision_delay() -> None:
     """The first one waits for another removal to end, and is over before that."""
-    waits = [(0, stands("n5", Standing.REMOVING)), (0, dead("n3")), (150, Tick()), (200, dead()), (300, Tick())]
-    again = [(440, dead("n3")), (445, stands("n5", Standing.LEFT)), (450, Tick()), (589, Tick()), (590, Tick())]
+    waits = [(0, stands("n5", MemberStatus.REMOVING)), (0, dead("n3")), (150, Tick()), (200, dead()), (300, Tick())]
+    again = [(440, dead("n3")), (445, stands("n5", MemberStatus.LEFT)), (450, Tick()), (589, Tick()), (590, Tick())]
     assert removals(*waits, *again) == [(590, "n3")]
 
 
@@ -209,7 +209,9 @@ def test_after_mutual_removal_the_node_announced_last_rejoins_first() -> None:
     ]
     decided = [("removing", "n1"), ("removing", "n2"), ("removed", "n2")]
     assert changes == [*decided, ("left", "n2"), ("joined", "n2"), ("left", "n1"), ("joined", "n1")]
-    assert {standings(lab, node)[other] for node in lab.processes for other in ("n1", "n2")} == {(2, Standing.NORMAL)}
+    assert {standings(lab, node)[other] for node in lab.processes for other in ("n1", "n2")} == {
+        (2, MemberStatus.NORMAL)
+    }
 
 
 def test_a_local_read_does_not_wait_for_a_pending_replica_of_another_data_centre() -> None:

@@ -13,13 +13,24 @@ from typing import Any
 from cluster.core.effects import FromGossip, SendGossip
 from cluster.core.policy import Policy
 from cluster.core.raft.ready import Froze
-from cluster.core.ringstore.cells import merged
+from cluster.core.ringstore.cells import merge_rows
 from cluster.core.ringstore.messages import Reply, Request
-from cluster.core.ringstore.ready import Answer, Asked, GaveUp, Heard, Hint, Persist, Persisted, Send, Tick, Trace
-from cluster.core.ringstore.ring import Member, Standing, even_tokens
-from cluster.core.store_node import StoreNode
+from cluster.core.ringstore.ready import (
+    GaveUp,
+    Hint,
+    MessageReceived,
+    Persist,
+    Persisted,
+    RequestReceived,
+    Send,
+    SendReply,
+    Tick,
+    Trace,
+)
+from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
+from cluster.core.store_node import RingStoreNode
 from cluster.core.types import MS, SECOND, NodeId
-from cluster.sim.dice import SeededDice
+from cluster.sim.dice import SeededRng
 
 # The wall clock's reading when virtual time is 0.
 WALL_0 = 1_700_000_000 * SECOND
@@ -29,7 +40,9 @@ def members(nodes: int = 3, dcs: int = 1, tokens: int = 1) -> dict[NodeId, Membe
     """`n1`, `n2`, … dealt to `dc1`, `dc2`, … in turn, each in a rack of its own."""
     names = [f"n{i}" for i in range(1, nodes + 1)]
     dealt = even_tokens(names, tokens)
-    return {name: Member(1, Standing.NORMAL, f"dc{i % dcs + 1}", f"r{i}", dealt[name]) for i, name in enumerate(names)}
+    return {
+        name: Member(1, MemberStatus.NORMAL, f"dc{i % dcs + 1}", f"r{i}", dealt[name]) for i, name in enumerate(names)
+    }
 
 
 class Disk:
@@ -46,7 +59,7 @@ class Disk:
             self.rows, self.hints = {}, {}
         self.ring.update(work.ring)
         for key, cells in work.rows:
-            self.rows[key] = merged((self.rows.get(key, {}), cells))
+            self.rows[key] = merge_rows((self.rows.get(key, {}), cells))
         for number, hint in work.hints:
             self.hints[number] = hint
         for number in work.done:
@@ -62,7 +75,7 @@ class Process:
 
     def __init__(self, world: World, name: NodeId) -> None:
         self.world, self.name, self.disk = world, name, Disk()
-        self.node: StoreNode | None = None
+        self.node: RingStoreNode | None = None
         self.paused_at: int | None = None
         self.mail: list[tuple[int, Any]] = []
         self.skew_us = 0
@@ -73,11 +86,11 @@ class Process:
         world = self.world
         world.traces.append((world.now, self.name, "started", {}))
         self.disk.lives += 1
-        dice = SeededDice(world.seed, self.name, self.disk.lives)
+        dice = SeededRng(world.seed, self.name, self.disk.lives)
         rows, hints = list(self.disk.rows.items()), dict(self.disk.hints)
         ring = {**world.ring, **self.disk.ring}
         seeds = world.seeds if self.disk.lives > 1 else None
-        self.node = StoreNode(self.name, ring, world.policy, dice, self.disk.lives, rows, hints, seeds)
+        self.node = RingStoreNode(self.name, ring, world.policy, dice, self.disk.lives, rows, hints, seeds)
         self.free_at = world.now
         self.take(Tick())
 
@@ -122,13 +135,13 @@ class Process:
         world = self.world
         match effect:
             case Send(to, message):
-                world.carry(self.name, to, Heard(self.name, message), in_order=True)
+                world.carry(self.name, to, MessageReceived(self.name, message), in_order=True)
             case SendGossip(to, message):
                 world.carry(self.name, to, FromGossip(self.name, message), in_order=False)
             case Persist():
                 self.free_at = max(self.free_at, world.now) + world.dice.between(*world.disk_us)
                 world.at(self.free_at, self.finished, self.disk.lives, effect)
-            case Answer(token, reply):
+            case SendReply(token, reply):
                 world.at(world.now + world.latency(), world.answered, token, reply)
             case Trace(event, fields):
                 world.traces.append((world.now, self.name, event, fields))
@@ -159,7 +172,7 @@ class World:
     def __init__(self, seed: int, policy: Policy, ring: Mapping[NodeId, Member] | None = None) -> None:
         self.seed, self.policy, self.ring = seed, policy, dict(ring or members())
         self.now = 0
-        self.dice = SeededDice(seed, "world")
+        self.dice = SeededRng(seed, "world")
         self.disk_us = (300, 1_000)  # how long a transaction takes
         self.cut: set[tuple[NodeId, NodeId]] = set()
         self.traces: list[tuple[int, NodeId, str, dict[str, Any]]] = []
@@ -210,7 +223,7 @@ class World:
             self.now + self.latency(),
             self.processes[node].post,
             self.processes[node].disk.lives,
-            Asked(self._token, request),
+            RequestReceived(self._token, request),
         )
         self.at(self.now + patience_ms * MS, self.answered, self._token, None)
 

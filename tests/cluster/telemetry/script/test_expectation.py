@@ -7,7 +7,7 @@ import pytest
 from cluster.commands import parse
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import ExpectationCheck
 from cluster.telemetry.view import EMPTY
 from tests.cluster.telemetry.happened import opened, up
@@ -17,7 +17,7 @@ BEGAN_US = 10 * SECOND
 
 
 def check_after_writes(text, writes_ms):
-    check = ExpectationCheck(parse(f"expect {text}"), roster_of(VIEW), BEGAN_US)
+    check = ExpectationCheck(parse(f"expect {text}"), build_roster(VIEW), BEGAN_US)
     for at_ms in writes_ms:
         check.record_write(BEGAN_US + at_ms * MS)
     return check

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from scenarios.drill.lab.troubles import trouble_of_seed
+from scenarios.drill.lab.troubles import pick_fault
 
 SEEDS: dict[str, int] = {}
 for _seed in range(100):
-    _trouble = trouble_of_seed(_seed)
+    _trouble = pick_fault(_seed)
     SEEDS.setdefault(f"{_trouble.kind}-{len(_trouble.nodes)}", _seed)

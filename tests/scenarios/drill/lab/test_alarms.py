@@ -8,7 +8,7 @@ from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY, ClusterView
-from scenarios.drill.lab.alarms import Alarm, Alarms
+from scenarios.drill.lab.alarms import LabAlert, LabAlertMonitor
 from tests.cluster.telemetry.happened import opened, role, state, up
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
@@ -19,14 +19,16 @@ def believed(node: NodeId, alive: bool) -> e.Belief:
     return e.Belief(node, 10, alive, 1, 1, 1, 0)
 
 
-def looked(alarms: Alarms, view: ClusterView, at_us: Micros, *events: e.Event) -> tuple[ClusterView, list[Alarm]]:
+def looked(
+    alarms: LabAlertMonitor, view: ClusterView, at_us: Micros, *events: e.Event
+) -> tuple[ClusterView, list[LabAlert]]:
     view = fold_all(view, [*events, e.Heartbeat(at_us, 0)])
-    return view, alarms.look(view)
+    return view, alarms.evaluate(view)
 
 
 def through(*seconds: list[e.Event]) -> list[str]:
     """Feed one list of events per second, and return the names of the alerts raised in each."""
-    alarms, view, found = Alarms(), LAB, []
+    alarms, view, found = LabAlertMonitor(), LAB, []
     for number, events in enumerate(seconds, 1):
         view, raised = looked(alarms, view, number * SECOND, *events)
         found.append(",".join(alarm.name for alarm in raised))
@@ -60,9 +62,9 @@ def test_latency_alert_requires_sustained_slowness() -> None:
 
 
 def test_latency_threshold_is_relative_to_the_baseline() -> None:
-    alarms = Alarms()
+    alarms = LabAlertMonitor()
     view, _ = looked(alarms, LAB, SECOND, answers(1, 40, p99_ms=120))
-    alarms.learn(view)
+    alarms.update_baseline(view)
     for second in range(2, 9):
         view, raised = looked(alarms, view, second * SECOND, answers(second, 40 * second, p99_ms=300))
         assert not raised
@@ -70,14 +72,14 @@ def test_latency_threshold_is_relative_to_the_baseline() -> None:
 
 def test_throughput_drop_raises_an_alert() -> None:
     """On a busy machine the baseline latency is high too, so only the throughput changes."""
-    alarms, view, found = Alarms(), LAB, []
+    alarms, view, found = LabAlertMonitor(), LAB, []
     for second in range(1, 20):
         asked = 40 * min(second, 10) + 12 * max(0, second - 10)
         counted = e.OpsCounted(second * SECOND, asked, asked - 4, 0, 0, 9 * MS, 300 * MS, 40)
         view, raised = looked(alarms, view, second * SECOND, counted)
         found.append(",".join(alarm.name for alarm in raised))
         if second <= 10:
-            alarms.learn(view)
+            alarms.update_baseline(view)
     assert found[:12] == [""] * 12
     assert found[-1] == "LowThroughput"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.drill.lab.troubles import planned, trouble_of_seed
+from scenarios.drill.lab.troubles import pick_fault, plan_lab_drill
 from tests.scenarios.drill.lab.seeds import SEEDS
 from tests.scenarios.faultline_runs import faultline
 
@@ -38,9 +38,9 @@ def test_each_fault_raises_an_alert_and_persists(seed: int, tmp_path: Path) -> N
 
 def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, object]]:
     script = tmp_path / "cure.txt"
-    trouble = trouble_of_seed(seed)
+    trouble = pick_fault(seed)
     script.write_text(
-        "\n".join(("at 4 ack", f"at 6 pin trace/{trouble.nodes[0]}", f"at 8 diagnose {trouble.says}", *lines))
+        "\n".join(("at 4 ack", f"at 6 pin trace/{trouble.nodes[0]}", f"at 8 diagnose {trouble.description}", *lines))
     )
     return faultline(*OPTIONS, "--seed", str(seed), "--script", str(script))
 
@@ -54,7 +54,7 @@ def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
 
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     seed = SEEDS["hung-1"]
-    plan = planned(seed, 2)
+    plan = plan_lab_drill(seed, 2)
     wrong = next(choice.id for choice in plan.choices if choice.id.startswith("hung_") and choice.id != plan.right_id)
     script = tmp_path / "wrong.txt"
     script.write_text(f"at 4 take\nat 8 diagnose {wrong}\nat 10 set repair yes")
@@ -69,7 +69,7 @@ def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
 )
 def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
-    node = trouble_of_seed(SEEDS[kind]).nodes[0]
+    node = pick_fault(SEEDS[kind]).nodes[0]
     target = next(other for other in ("n1", "n2") if other != node) if lever == "set transfer" else node
     code, found = run_script(tmp_path, SEEDS[kind], f"at 12 {lever} {target}")
     assert code == 0, found

@@ -13,8 +13,8 @@ SECRET = "caused by the injected fault"
 def observed(view, events):
     observer = LabObserver()
     observer.begin(view)
-    observer.look(fold_all(view, events))
-    return [(line.process, line.text) for line in observer.seen().lines if not line.steady]
+    observer.update(fold_all(view, events))
+    return [(line.process, line.text) for line in observer.snapshot().lines if not line.steady]
 
 
 def change(view, state, pid=4242, epoch=None):

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from scenarios.kit.sketch import bloom, count_min
-from scenarios.kit.sketch.hyperloglog import HASH_BITS, hash_of
+from scenarios.kit.sketch.hyperloglog import HASH_BITS, hash_item
 
 KEPT = Path(__file__).with_suffix(".json")
 ITEMS = [f"item {number}" for number in range(20_000)]
@@ -37,7 +37,7 @@ def _cardinalities(precision: int) -> dict[str, Any]:
         rest = HASH_BITS - precision
 
         def turned(item: bytes) -> int:
-            bits = hash_of(item.decode(), seed)
+            bits = hash_item(item.decode(), seed)
             return int(f"{bits >> precision:0{rest}b}"[::-1], 2) << precision | bits & (1 << precision) - 1
 
         sketch = peer(p=precision, hashfunc=turned)

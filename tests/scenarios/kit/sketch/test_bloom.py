@@ -6,7 +6,15 @@ import hypothesis
 import hypothesis.strategies as st
 import pytest
 
-from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, Shape, error_of, positions, shape_for
+from scenarios.kit.sketch.bloom import (
+    Bloom,
+    ScalableBloom,
+    SeenFilter,
+    Shape,
+    expected_error_rate,
+    positions,
+    shape_for,
+)
 
 ITEMS = st.lists(st.text(max_size=20), max_size=60)
 SMALL = st.builds(Shape, st.integers(1, 400), st.integers(1, 9))
@@ -25,7 +33,7 @@ def test_bit_positions_are_stable() -> None:
     assert positions("https://site.example/00000", Shape(38_341, 7)) == [3992, 22902, 3471, 22381, 2950, 21860, 2429]
 
 
-@hypothesis.given(SMALL, ITEMS)
+@hypothesis.handle_line(SMALL, ITEMS)
 def test_no_false_negatives_at_any_fill(shape: Shape, items: list[str]) -> None:
     bloom = Bloom(shape)
     for i, item in enumerate(items):
@@ -34,7 +42,7 @@ def test_no_false_negatives_at_any_fill(shape: Shape, items: list[str]) -> None:
         assert all(earlier in bloom for earlier in items[: i + 1])
 
 
-@hypothesis.given(SMALL, ITEMS)
+@hypothesis.handle_line(SMALL, ITEMS)
 def test_adding_is_commutative_and_idempotent(shape: Shape, items: list[str]) -> None:
     first, second = Bloom(shape), Bloom(shape)
     for item in items:
@@ -45,7 +53,7 @@ def test_adding_is_commutative_and_idempotent(shape: Shape, items: list[str]) ->
     assert not any(first.add(item) for item in items)
 
 
-@hypothesis.given(ITEMS)
+@hypothesis.handle_line(ITEMS)
 def test_growing_filter_has_no_false_negatives(items: list[str]) -> None:
     scalable = ScalableBloom(3, 0.1)
     for item in items:
@@ -63,7 +71,7 @@ def test_error_rate_matches_the_formula_at_any_fill(items: int) -> None:
     bloom = Bloom(shape_for(4_000, 0.01))
     for i in range(items):
         bloom.add(f"item {i}")
-    formula = error_of(bloom.shape, items)
+    formula = expected_error_rate(bloom.shape, items)
     # Allow about 4 standard deviations for 20,000 queries. Keys and hash are fixed, so the result is deterministic.
     tolerance = 4 * (formula * (1 - formula) / 20_000) ** 0.5 + 0.05 * formula
     assert abs(wrong_rate(bloom) - formula) < tolerance

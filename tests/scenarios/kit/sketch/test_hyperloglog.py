@@ -6,7 +6,14 @@ import hypothesis
 import hypothesis.strategies as st
 import pytest
 
-from scenarios.kit.sketch.hyperloglog import HEADER_BYTES, HyperLogLog, Incompatible, from_bytes, merged, zipped
+from scenarios.kit.sketch.hyperloglog import (
+    HEADER_BYTES,
+    HyperLogLog,
+    Incompatible,
+    from_bytes,
+    merge_sketches,
+    merge_unchecked,
+)
 
 PRECISIONS = st.integers(4, 9)
 ITEMS = st.lists(st.integers(0, 300), max_size=200)
@@ -20,18 +27,18 @@ def counted(items: list[int], precision: int = 14, seed: int = 0) -> HyperLogLog
     return sketch
 
 
-@hypothesis.given(ITEMS, ITEMS, ITEMS, PRECISIONS, SEEDS)
+@hypothesis.handle_line(ITEMS, ITEMS, ITEMS, PRECISIONS, SEEDS)
 def test_merge_is_the_union_commutative_and_idempotent(
     one: list[int], other: list[int], third: list[int], precision: int, seed: int
 ) -> None:
     a, b, c = (counted(items, precision, seed) for items in (one, other, third))
     union = counted(one + other + third, precision, seed).registers
-    assert merged([a, b, c]).registers == union
-    assert merged([c, merged([b, a])]).registers == union
-    assert merged([a, a]).registers == a.registers
+    assert merge_sketches([a, b, c]).registers == union
+    assert merge_sketches([c, merge_sketches([b, a])]).registers == union
+    assert merge_sketches([a, a]).registers == a.registers
 
 
-@hypothesis.given(ITEMS, PRECISIONS, PRECISIONS, SEEDS)
+@hypothesis.handle_line(ITEMS, PRECISIONS, PRECISIONS, SEEDS)
 def test_folded_sketch_equals_one_built_at_the_lower_precision(
     items: list[int], one: int, other: int, seed: int
 ) -> None:
@@ -39,15 +46,15 @@ def test_folded_sketch_equals_one_built_at_the_lower_precision(
     assert counted(items, high, seed).fold(low).registers == counted(items, low, seed).registers
 
 
-@hypothesis.given(ITEMS, ITEMS, PRECISIONS, PRECISIONS)
+@hypothesis.handle_line(ITEMS, ITEMS, PRECISIONS, PRECISIONS)
 def test_sketches_of_two_precisions_merge_to_the_lower_one(
     one: list[int], other: list[int], first: int, second: int
 ) -> None:
-    found = merged([counted(one, first), counted(other, second)])
+    found = merge_sketches([counted(one, first), counted(other, second)])
     assert found.registers == counted(one + other, min(first, second)).registers
 
 
-@hypothesis.given(ITEMS, st.integers(4, 9), st.integers(0, 65_535))
+@hypothesis.handle_line(ITEMS, st.integers(4, 9), st.integers(0, 65_535))
 def test_bytes_round_trip(items: list[int], precision: int, seed: int) -> None:
     sketch = counted(items, precision, seed)
     again = from_bytes(sketch.to_bytes())
@@ -77,8 +84,8 @@ def test_string_has_the_redis_length() -> None:
 def test_merging_different_seeds_is_rejected_unless_unchecked() -> None:
     sketches = [counted([1], seed=seed) for seed in (1, 2)]
     with pytest.raises(Incompatible, match="2 different hash seeds"):
-        merged(sketches)
-    assert merged(sketches, ask_seeds=False).estimate == 2
+        merge_sketches(sketches)
+    assert merge_sketches(sketches, ask_seeds=False).estimate == 2
 
 
 @pytest.mark.parametrize("precision", [10, 12, 14])
@@ -98,5 +105,5 @@ def test_standard_error_matches_the_paper_over_many_seeds() -> None:
 
 def test_zipping_two_precisions_drops_the_extra_registers() -> None:
     long, short = counted(list(range(20_000)), 14), counted(list(range(20_000, 25_000)), 13)
-    assert zipped([long, short]).estimate < 17_000
-    assert abs(merged([long, short]).estimate - 25_000) < 3 * short.error * 25_000
+    assert merge_unchecked([long, short]).estimate < 17_000
+    assert abs(merge_sketches([long, short]).estimate - 25_000) < 3 * short.error * 25_000

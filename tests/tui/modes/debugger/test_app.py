@@ -10,7 +10,7 @@ from cluster.session.idle import IdleSession
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
 from tests.tui.builders import ui_state
-from tests.tui.debug_runs import opened
+from tests.tui.debug_runs import new_debug_run
 from tests.tui.running_app import painted, text_of, visible
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.debugger.mode import DebuggerMode
@@ -20,7 +20,7 @@ from tui.modes.debugger.view import DebugView
 
 
 async def test_click_selects_row_and_double_click_opens_it() -> None:
-    run = opened()
+    run = new_debug_run()
     await run.play()
     app = FaultlineApp(
         IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
@@ -33,15 +33,15 @@ async def test_click_selects_row_and_double_click_opens_it() -> None:
         await painted(pilot)
         assert "▸" in text_of(app, "diagram").splitlines()[line]
         fold = next(at for at, text in enumerate(lines) if "heartbeats" in text)
-        count = len(selection.rows_of(app.store.get(DebugView), app.store.ui))
+        count = len(selection.visible_rows(app.store.get(DebugView), app.store.ui))
         await pilot.click("#diagram", offset=(40, fold), times=2)
         await painted(pilot)
-        assert len(selection.rows_of(app.store.get(DebugView), app.store.ui)) > count
+        assert len(selection.visible_rows(app.store.get(DebugView), app.store.ui)) > count
 
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 36)])
 async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
-    run = opened()
+    run = new_debug_run()
     await run.play()
     app = FaultlineApp(
         IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
@@ -62,7 +62,7 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
 
 
 async def test_escape_cancels_slow_command() -> None:
-    run = opened(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
+    run = new_debug_run(Setup(seed=0, mistakes=("apply_before_commit",), steps=2_000))
     await run.play()
     app = FaultlineApp(
         IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
@@ -81,7 +81,7 @@ async def test_escape_cancels_slow_command() -> None:
 
 
 async def test_comparison_shows_and_hides_second_diagram() -> None:
-    run = opened()
+    run = new_debug_run()
     await run.play()
     await run.ask("drop m260", 0)
     await run.play()
@@ -104,7 +104,7 @@ async def test_comparison_shows_and_hides_second_diagram() -> None:
 
 
 async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
-    run = opened(Setup(seed=4, steps=2_000, calm=True))
+    run = new_debug_run(Setup(seed=4, steps=2_000, calm=True))
     await run.play()
     app = FaultlineApp(
         IdleSession(), EMPTY, ui_state(screen="time", lab=False), staging=DashboardOptions([DebuggerMode(run)])
@@ -112,7 +112,7 @@ async def test_why_pane_offers_jump_only_when_it_lists_causes() -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert isinstance(app.screen, TimeScreen)
-        assert app.screen.beside("reasons", app.store.get(DebugView), 58) == ()
+        assert app.screen.title_suffix("reasons", app.store.get(DebugView), 58) == ()
         await pilot.press("n")
         await painted(pilot)
-        assert any("enter" in text for text, _ in app.screen.beside("reasons", app.store.get(DebugView), 58))
+        assert any("enter" in text for text, _ in app.screen.title_suffix("reasons", app.store.get(DebugView), 58))

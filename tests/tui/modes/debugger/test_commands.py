@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from tui.modes.debugger.commands import explained, offers
+from tui.modes.debugger.commands import completions, usage_hints
 
 
 @pytest.mark.parametrize(("living", "offered", "left_out"), [(True, "break", "blame"), (False, "blame", "break")])
 def test_completion_offers_only_supported_commands(living: bool, offered: str, left_out: str) -> None:
-    words = explained("", living=living)[0].text.split(", ")
+    words = usage_hints("", living=living)[0].text.split(", ")
     assert offered in words
     assert left_out not in words
-    assert set(offers("b", (), living=living)) & {"break", "blame"} == {offered}
+    assert set(completions("b", (), living=living)) & {"break", "blame"} == {offered}
 
 
 def test_completion_offers_standard_words_and_explains_released_ones() -> None:
-    assert set(offers("bra", ())) == {"branch", "branches"}
-    assert offers("find tr", ()) == ("find truncate",)
-    assert explained("future b") == explained("branch b")
-    assert explained("late 5ms") == explained("delay 5ms") != explained("delay n1 5ms")
+    assert set(completions("bra", ())) == {"branch", "branches"}
+    assert completions("find tr", ()) == ("find truncate",)
+    assert usage_hints("future b") == usage_hints("branch b")
+    assert usage_hints("late 5ms") == usage_hints("delay 5ms") != usage_hints("delay n1 5ms")

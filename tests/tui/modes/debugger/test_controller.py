@@ -14,10 +14,10 @@ from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.view import EMPTY
 from tests.tui.builders import MODES, build_context, ui_state
-from tests.tui.debug_runs import opened
+from tests.tui.debug_runs import new_debug_run
 from tui.modes.debugger.mode import DebuggerMode
 from tui.modes.debugger.panes import aligned, narrator, selection
-from tui.modes.debugger.panes.narrator import told
+from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.run import DebugRun
 from tui.modes.debugger.screen import TimeScreen
 from tui.modes.debugger.view import DebugView
@@ -30,7 +30,7 @@ class Driver:
     """Sends keys to a debugger controller, and acts as its dashboard. Background tasks run synchronously."""
 
     def __init__(self, run: DebugRun | None = None) -> None:
-        self.run = run or opened()
+        self.run = run or new_debug_run()
         self.store = Store(EMPTY, ui_state(screen="time", lab=False))
         self.notices: list[str] = []
         self.opened: list[str] = []
@@ -41,7 +41,7 @@ class Driver:
     def press(self, *keys: str) -> None:
         for key in keys:
             self.keyboard.press(key, key if len(key) == 1 else " " if key == "space" else "")
-            if notice := selection.moment(self.store.ui).notice:
+            if notice := selection.debugger_state(self.store.ui).notice:
                 self.notices.append(notice)
 
     def type(self, text: str) -> None:
@@ -83,7 +83,7 @@ class Driver:
 
 @cache
 def _shared_run() -> DebugRun:
-    return opened()
+    return new_debug_run()
 
 
 @pytest.fixture
@@ -91,7 +91,7 @@ def driver() -> Iterator[Driver]:
     """Yield a driver with fresh UI state. The simulation is reused until a test creates a branch."""
     run = _shared_run()
     yield Driver(run)
-    run.forget()
+    run.clear_output()
     if len(run.view.futures) > 1:
         _shared_run.cache_clear()
 
@@ -163,12 +163,12 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
 def test_fold_expands_and_collapses_in_place(driver: Driver) -> None:
     driver.press("end")
     assert driver.row.kind == FOLD
-    many, count = driver.row, len(selection.rows_of(driver.store.get(DebugView), driver.store.ui))
+    many, count = driver.row, len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui))
     driver.press("enter")
     assert driver.row is many.inside[0]
     driver.press("down", "escape")
     assert driver.row is many
-    assert len(selection.rows_of(driver.store.get(DebugView), driver.store.ui)) == count
+    assert len(selection.visible_rows(driver.store.get(DebugView), driver.store.ui)) == count
 
 
 def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> None:
@@ -227,14 +227,14 @@ def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> Non
     driver.press("down", "c", "n")
     assert driver.store.get(DebugView).reasons is answer
     driver.press("w", "up")
-    assert (driver.pane(), selection.moment(driver.store.ui).reason) == ("reasons", len(answer) - 2)
+    assert (driver.pane(), selection.debugger_state(driver.store.ui).reason) == ("reasons", len(answer) - 2)
     driver.press("escape")
     assert (driver.pane(), driver.store.get(DebugView).asked) == ("diagram", "")
 
 
 def test_arrow_keys_return_to_diagram_when_why_pane_is_empty(driver: Driver) -> None:
     driver.press("n", "w", "home", "down")
-    assert (driver.pane(), selection.place(driver.store.get(DebugView), driver.store.ui)) == ("diagram", 1)
+    assert (driver.pane(), selection.selected_index(driver.store.get(DebugView), driver.store.ui)) == ("diagram", 1)
     driver.press("n", "w", "colon")
     driver.type("to RequestVote from n4")
     assert driver.pane() == "diagram"
@@ -248,7 +248,7 @@ def test_notice_stays_until_next_key(driver: Driver) -> None:
     driver.type("why commit 9999")
     assert "commit 9999" in driver.notices[-1]
     driver.press("down")
-    assert selection.moment(driver.store.ui).notice == ""
+    assert selection.debugger_state(driver.store.ui).notice == ""
 
 
 def test_switching_branch_clears_command_output(driver: Driver) -> None:
@@ -261,7 +261,7 @@ def test_switching_branch_clears_command_output(driver: Driver) -> None:
 def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
     driver.press("n", "w", "down", "down", "down", "escape", "d")
     assert driver.store.get(DebugView).now == "b"
-    assert selection.moment(driver.store.ui).reason == 0
+    assert selection.debugger_state(driver.store.ui).reason == 0
 
 
 @pytest.mark.parametrize(
@@ -279,10 +279,10 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     assert driver.notices[0].startswith("no branch to compare with")
     driver.press("n", "d", "v")
     view, ui = driver.store.get(DebugView), driver.store.ui
-    both = aligned.sides(view, ui)
+    both = aligned.compared_branches(view, ui)
     assert both is not None
     assert [future.name for future in both] == ["a", "b"]
-    lines = aligned.lines(*both, ())
+    lines = aligned.align_rows(*both, ())
     assert [one for one, _ in lines if one is not None] == list(both[0].rows)
     assert [other for _, other in lines if other is not None] == list(both[1].rows)
     assert sum(None in line for line in lines) < 5  # all other rows are paired
@@ -290,15 +290,15 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     driver.press("down")
     assert driver.store.get(DebugView).answer  # the output covers both branches, so it stays
     driver.press("v")
-    assert aligned.sides(driver.store.get(DebugView), driver.store.ui) is None
+    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
 
 
 def test_escape_closes_output_then_comparison(driver: Driver) -> None:
     driver.press("n", "d", "v", "escape")
     assert driver.store.get(DebugView).asked == ""
-    assert aligned.sides(driver.store.get(DebugView), driver.store.ui) is not None
+    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is not None
     driver.press("escape")
-    assert aligned.sides(driver.store.get(DebugView), driver.store.ui) is None
+    assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
 
 
 def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> None:
@@ -306,7 +306,7 @@ def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> Non
     debugger = Debugger(setup, lambda name, data: None)
     debugger.to_violation()
     driver = Driver(DebugRun(debugger, "repro.json"))
-    assert driver.step == debugger.run.played
+    assert driver.step == debugger.run.steps_available
     assert driver.store.get(DebugView).asked == "why violation"
     assert driver.store.get(DebugView).future.violation in driver.store.get(DebugView).answer[0]
     driver.press("colon")
@@ -334,7 +334,7 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
     assert driver.step == stands
     driver.press("n")
     assert abs(driver.row.at_us - 500_000) < 5_000
-    assert "crash" in told(future.story, driver.row)
+    assert "crash" in explain_row(future.story, driver.row)
 
 
 def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
@@ -343,7 +343,7 @@ def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
     lines = len(driver.store.get(DebugView).answer)
     assert lines > 2
     driver.press(*["down"] * 20, "up")
-    assert selection.moment(driver.store.ui).reason == lines - 2
+    assert selection.debugger_state(driver.store.ui).reason == lines - 2
 
 
 def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:

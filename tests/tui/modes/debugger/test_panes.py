@@ -17,15 +17,15 @@ from cluster.core.raft.roles import RoleEvent
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
-from cluster.telemetry.turns import Happening
-from tests.cluster.causes.runs import CUT
+from cluster.telemetry.turns import ExternalEvent
+from tests.cluster.causes.runs import PARTITIONED
 from tests.tui.builders import MODES, ui_state, with_fields
-from tests.tui.debug_runs import opened, played
+from tests.tui.debug_runs import finished_debug_run, new_debug_run
 from tests.tui.reading import lines
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.labels import faults_and_changes
-from tui.modes.debugger.panes.narrator import told
-from tui.modes.debugger.run import drawn
+from tui.modes.debugger.panes.narrator import explain_row
+from tui.modes.debugger.run import build_branch
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 from tui.widgets.themes import THEMES, ThemeStyles
@@ -37,14 +37,14 @@ MORE_SIZES = ((200, 50), (78, 14), (60, 18), (7, 2))
 
 @cache
 def views() -> dict[str, DebugView]:
-    cut = played().view
+    cut = finished_debug_run().view
     return {
-        "nothing played": opened().view,
+        "nothing played": new_debug_run().view,
         "cut": cut,
         "answered": replace(cut, asked="show", answer=("n1  leader", "  a line\tof more")),
-        "wild": played(Setup(seed=3, steps=3_000)).view,
-        "fifty": played(Setup(seed=3, nodes=50, steps=3_000)).view,
-        "one": played(Setup(seed=3, nodes=1, steps=500)).view,
+        "wild": finished_debug_run(Setup(seed=3, steps=3_000)).view,
+        "fifty": finished_debug_run(Setup(seed=3, nodes=50, steps=3_000)).view,
+        "one": finished_debug_run(Setup(seed=3, nodes=1, steps=500)).view,
     }
 
 
@@ -73,8 +73,8 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
 
 def test_narrator_explains_election() -> None:
     future = views()["cut"].future
-    assert told(future.story, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
-    sentences = [told(future.story, row) for row in future.rows[2:8]]
+    assert explain_row(future.story, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
+    sentences = [explain_row(future.story, row) for row in future.rows[2:8]]
     assert sentences == [
         "n1's election timer expires (first election). "
         "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
@@ -92,13 +92,13 @@ def test_narrator_explains_election() -> None:
 
 
 def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
-    future = played(Setup(seed=4, steps=1_000)).view.future
+    future = finished_debug_run(Setup(seed=4, steps=1_000)).view.future
     decides = next(
         row
         for row in future.rows
         if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
     )
-    assert told(future.story, decides) == (
+    assert explain_row(future.story, decides) == (
         "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
     )
 
@@ -122,14 +122,14 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
 )
 def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) -> None:
     """In the second run, n1 receives three requests."""
-    future = played(setup).view.future
-    assert any(told(future.story, row).startswith(said) for row in future.rows)
+    future = finished_debug_run(setup).view.future
+    assert any(explain_row(future.story, row).startswith(said) for row in future.rows)
 
 
 @pytest.mark.parametrize(
     ("setup", "said"),
     [
-        (CUT, f"n1 steps down: “{QUORUM_LOST}”. A leader cannot commit without a majority."),
+        (PARTITIONED, f"n1 steps down: “{QUORUM_LOST}”. A leader cannot commit without a majority."),
         (
             Setup(seed=2, steps=2_000),
             "n1 has entry 5 from another term, in conflict with n4's log. n1 truncates it and appends n4's entries.",
@@ -138,30 +138,32 @@ def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) ->
     ],
 )
 def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
-    future = played(setup).view.future
-    assert said in [told(future.story, row) for row in future.rows]
+    future = finished_debug_run(setup).view.future
+    assert said in [explain_row(future.story, row) for row in future.rows]
 
 
 def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
-    view = played(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
+    view = finished_debug_run(Setup(seed=7, nodes=3, calm=True, steps=1_000)).view
     shown = lines(MODES.load_selector("diagram")(view, ui_state(screen="time"), 78, 14))
     assert shown[0].split() == ["n1", "●", "t0", "n2", "●", "t0", "n3", "●", "t0"]
     assert any("▲ starts a pre-vote" in line for line in shown)
 
 
 def test_narrator_reports_lost_vote_as_not_needed() -> None:
-    run = played()
+    run = finished_debug_run()
     elects = next(row for row in run.view.future.rows if row.took == "VoteResponse")
     asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
     future = run.view.future
     lost = next(row for row in future.rows if elects.messages[-1] in row.messages)
-    assert told(future.story, lost).endswith("is lost: dropped by the user. n1 has enough votes without this one.")
+    assert explain_row(future.story, lost).endswith(
+        "is lost: dropped by the user. n1 has enough votes without this one."
+    )
 
 
 def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> None:
     """n1 receives the second rejection after n3 receives its last vote, but the vote is drawn below it."""
-    view = played(Setup(seed=4, steps=1_000)).view
-    ui = ui_state(selection.moment_at_step(view.future, DebuggerState(), 546), screen="time")
+    view = finished_debug_run(Setup(seed=4, steps=1_000)).view
+    ui = ui_state(selection.select_step(view.future, DebuggerState(), 546), screen="time")
     shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
     gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
     assert (gives_up[12], leads[12]) == ("●", "│")
@@ -170,21 +172,21 @@ def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> 
 @pytest.mark.parametrize("nodes", [5, 7])
 def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
     """In the seven-node cluster, five nodes are voters."""
-    run = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
+    run = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000))
     place = asyncio.run(run.ask("to leader", 0))
     assert place is not None
     lost = asyncio.run(run.ask(f"drop m{place.message}", place.step))
     assert lost is not None
     future = run.view.future
     row = next(row for row in future.rows if place.message in row.messages)
-    assert told(future.story, row).endswith("n1 has 2 votes, including its own, and needs 3.")
+    assert explain_row(future.story, row).endswith("n1 has 2 votes, including its own, and needs 3.")
 
 
 def test_status_line_prefers_branch_command_to_search() -> None:
-    run = played()
+    run = finished_debug_run()
     asyncio.run(run.ask("drop m906", 876))
     ui = ui_state(
-        selection.moment_at_step(run.view.future, DebuggerState(), 877, 906),
+        selection.select_step(run.view.future, DebuggerState(), 877, 906),
         screen="time",
         filter="RequestVote from n4",
     )
@@ -208,7 +210,7 @@ def test_commit_index_is_shown_with_its_term() -> None:
     view = views()["cut"]
     said = []
     for step in (860, 876, 900, 1010):
-        ui = ui_state(selection.moment_at_step(view.future, DebuggerState(), step), screen="time")
+        ui = ui_state(selection.select_step(view.future, DebuggerState(), step), screen="time")
         said.append(lines(MODES.load_selector("time_state")(view, ui, 80, 1))[0])
     assert said == [
         " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
@@ -226,7 +228,9 @@ def test_causes_and_effects_are_marked() -> None:
 
 
 def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
-    view = played(Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))).view
+    view = finished_debug_run(
+        Setup(seed=4, calm=True, faults=(), steps=3_000, schedule=("at 1 cut n1,n4 | rest for 420ms",))
+    ).view
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
     assert _names(view, DebuggerState(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
     (fault, over) = [place for place, row in enumerate(view.future.rows) if row.kind == FAULT][-2:]
@@ -240,7 +244,7 @@ def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
 
 def test_large_cluster_shows_only_voters_by_default() -> None:
     for nodes, shown_first in ((7, 7), (12, 5)):
-        view = played(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
+        view = finished_debug_run(Setup(seed=4, nodes=nodes, calm=True, faults=(), steps=1_000)).view
         assert len(_names(view, DebuggerState())) == shown_first
         assert _names(view, DebuggerState(voters=True)) == ["n1", "n2", "n3", "n4", "n5"]
         assert len(_names(view, DebuggerState(voters=False))) == nodes
@@ -255,7 +259,7 @@ def _names(view: DebugView, moment: DebuggerState) -> list[str]:
 @pytest.mark.parametrize("height", [4, 6, 12, 26])
 @pytest.mark.parametrize("place", [1, 6, 9])
 def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int, place: int) -> None:
-    run = played(Setup(seed=4, calm=True, faults=(), steps=1_500))
+    run = finished_debug_run(Setup(seed=4, calm=True, faults=(), steps=1_500))
     won = asyncio.run(run.ask("to leader", 0))
     assert won is not None
     asyncio.run(run.ask(f"drop m{won.message}", won.step))
@@ -267,11 +271,11 @@ def test_compared_branches_start_at_same_row_despite_unequal_heights(height: int
 
 
 def test_status_row_claims_nothing_before_tracing_began() -> None:
-    run = Debugger(CUT, lambda name, data: None).run
+    run = Debugger(PARTITIONED, lambda name, data: None).run
     run.finish()
-    run.story = run.story.behind(1_000, run.nodes)
-    run.story.happenings.insert(0, Happening(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
-    future = drawn(run)
+    run.trace = run.trace.trimmed_to(1_000, run.nodes)
+    run.trace.events.insert(0, ExternalEvent(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
+    future = build_branch(run)
     view = DebugView(source="trace", futures=(future,), now=future.name)
     (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
     assert "leader unknown" in shown
@@ -285,10 +289,10 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
 
 
 def test_message_pane_quotes_the_structured_vote_reason() -> None:
-    view = played(Setup(seed=19, steps=2_000)).view
+    view = finished_debug_run(Setup(seed=19, steps=2_000)).view
     responses = [row for row in view.future.rows if row.took == "PreVoteResponse"]
     moments = [
-        selection.moment_at_step(view.future, DebuggerState(), row.step, number)
+        selection.select_step(view.future, DebuggerState(), row.step, number)
         for row in responses
         for number in row.messages
     ]
@@ -302,7 +306,7 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
 
 def test_narrator_reports_membership_changes() -> None:
     future = views()["wild"].future
-    said = [told(future.story, row) for row in future.rows]
+    said = [explain_row(future.story, row) for row in future.rows]
     assert "n1 sends entry 20 to n4: n4 leaves the cluster." in said
     assert "n1 sends entry 21 to n4: n4 becomes a learner." in said
     assert "n1 sends entry 22 to n4: n4 becomes a voter." in said
@@ -311,7 +315,7 @@ def test_narrator_reports_membership_changes() -> None:
 @pytest.mark.parametrize(("previous_state", "said"), [("", "starts"), ("down", "starts"), ("paused", "resumes")])
 def test_restart_is_distinguished_from_resume(previous_state: str, said: str) -> None:
     assert (
-        faults_and_changes([Happening(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
+        faults_and_changes([ExternalEvent(9, ProcessChanged(9_000, "n4", "up", 7, 2, "any text"), previous_state)])
         == f"n4 {said}"
     )
 
@@ -321,6 +325,6 @@ def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
     hidden = 0
     for place, row in enumerate(future.rows):
         for one in row.inside or (row,):
-            assert {selection.place_of_message(future, (), number) for number in one.messages} <= {place}
+            assert {selection.row_index_of_message(future, (), number) for number in one.messages} <= {place}
             hidden += len(one.messages) * bool(row.inside)
     assert hidden > 500

@@ -11,7 +11,7 @@ import pytest
 from cluster.causes.diagram import FAULT
 from tests.tui.modes.debugger.test_controller import Driver, leader_of
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.panes.narrator import told
+from tui.modes.debugger.panes.narrator import explain_row
 from tui.modes.debugger.view import DebugView
 
 
@@ -33,7 +33,7 @@ def test_queued_jump_happens_when_match_appears() -> None:
     assert driver.notices == ["no election or fault after this step yet: the simulation is still running"]
     asyncio.run(driver.task)  # type: ignore[arg-type]
     assert leader_of(driver) == "n1"
-    assert not selection.moment(driver.store.ui).notice
+    assert not selection.debugger_state(driver.store.ui).notice
 
 
 def test_repeated_key_queues_one_jump_per_press(driver: Driver) -> None:
@@ -67,13 +67,13 @@ def test_queued_jump_without_match_ends_with_run() -> None:
     driver.press("slash")
     driver.type("term 99")
     asyncio.run(driver.task)  # type: ignore[arg-type]
-    assert selection.moment(driver.store.ui).notice == "no match for 'term 99' after this step"
+    assert selection.debugger_state(driver.store.ui).notice == "no match for 'term 99' after this step"
 
 
 def test_search_finds_messages_inside_folds(driver: Driver) -> None:
     driver.press("slash")
     driver.type("AppendResponse from n3")
-    assert selection.moment(driver.store.ui).found.startswith("1 of ")
+    assert selection.debugger_state(driver.store.ui).found.startswith("1 of ")
     first = driver.step
     driver.press("n")
     assert driver.step > first
@@ -88,14 +88,14 @@ def test_search_finds_messages_inside_folds(driver: Driver) -> None:
 def test_search_visits_every_counted_match(driver: Driver, text: str) -> None:
     driver.press("slash")
     driver.type(text)
-    found = [selection.moment(driver.store.ui).found]
+    found = [selection.debugger_state(driver.store.ui).found]
     while not driver.notices:
         driver.press("n")
-        found.append(selection.moment(driver.store.ui).found)
+        found.append(selection.debugger_state(driver.store.ui).found)
     count = len(found) - 1
     assert found[:-1] == [f"{number} of {count}" for number in range(1, count + 1)]
     driver.press(*["N"] * (count - 1))
-    assert selection.moment(driver.store.ui).found == f"1 of {count}"
+    assert selection.debugger_state(driver.store.ui).found == f"1 of {count}"
 
 
 def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver) -> None:
@@ -111,7 +111,7 @@ def test_search_prompt_starts_empty_and_enter_repeats_last_search(driver: Driver
 def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
     driver.press("slash")
     driver.type("n4 candidate")
-    assert "n4 starts term 2" in told(driver.store.get(DebugView).future.story, driver.row)
+    assert "n4 starts term 2" in explain_row(driver.store.get(DebugView).future.story, driver.row)
     driver.press("slash")
     driver.type("n4 king")
     assert driver.notices[-1].startswith("column 4: unexpected argument 'king'")
@@ -119,6 +119,6 @@ def test_search_accepts_node_and_reports_error_column(driver: Driver) -> None:
 
 def test_next_key_skips_process_starts(driver: Driver) -> None:
     driver.press("n")
-    assert "leads term 1" in told(driver.store.get(DebugView).future.story, driver.row)
+    assert "leads term 1" in explain_row(driver.store.get(DebugView).future.story, driver.row)
     driver.press("N")
     assert driver.notices == ["no election or fault before this step"]

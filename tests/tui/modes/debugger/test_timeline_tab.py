@@ -13,7 +13,7 @@ from textual.pilot import Pilot
 from cluster.core.raft.ready import Tick
 from cluster.core.types import SECOND
 from cluster.session.playback import Playback, Recording
-from cluster.telemetry.control import Caught, Turns
+from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD
@@ -21,7 +21,7 @@ from tests.cluster.telemetry.happened import fault
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts
-from tests.tui.sample_raft_gossip import healthy, mock_up
+from tests.tui.sample_raft_gossip import healthy, split_brain
 from tui.app import FaultlineApp
 from tui.modes.debugger import lab_timeline, timeline_tab
 from tui.modes.debugger.panes import selection
@@ -29,15 +29,15 @@ from tui.modes.debugger.screen import TimeScreen
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
 
-NOW_US = healthy().heard_us
+NOW_US = healthy().latest_event_us
 
 
 class TracedSession(FakeSession):
     """A session whose nodes report their state on demand."""
 
-    hear: Callable[[Turns | Caught], None] | None = None
+    hear: Callable[[TraceBatch | BreakpointReached], None] | None = None
 
-    def hear_turns(self, hear: Callable[[Turns | Caught], None]) -> None:
+    def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         self.hear = hear
 
     def report(self, at_us: int, *, first_input: str | Tick = RECORD) -> None:
@@ -50,12 +50,14 @@ class TracedSession(FakeSession):
                 "vote": "n1",
                 "leader": "n1",
             }
-            self.hear(Turns(node, encode_turn_reports([turn_note(at_us, at_us, first_input, tuple(state.values()))])))
-        self.tell(Heartbeat(at_us + SECOND // 2, 0))
+            self.hear(
+                TraceBatch(node, encode_turn_reports([turn_note(at_us, at_us, first_input, tuple(state.values()))]))
+            )
+        self.emit(Heartbeat(at_us + SECOND // 2, 0))
 
     def inject(self, number: int) -> None:
         at_us = NOW_US + number * SECOND
-        self.tell(fault(number, "crash n2", at_us, targets=("n2",)), Heartbeat(at_us + SECOND // 2, 0))
+        self.emit(fault(number, "crash n2", at_us, targets=("n2",)), Heartbeat(at_us + SECOND // 2, 0))
 
 
 @pytest.fixture(autouse=True)
@@ -91,7 +93,7 @@ async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back(
         await pilot.press("2", "4", "1")
         await painted(pilot)
         assert app.store.ui.screen == "live"
-        assert session.asked == ["messages on"]
+        assert session.submitted == ["messages on"]
         assert app.complaints == []
 
 
@@ -108,10 +110,10 @@ async def test_faults_injected_on_another_tab_appear_in_the_timeline() -> None:
 
 
 async def test_faults_active_before_tracing_are_shown() -> None:
-    session, view = TracedSession(), mock_up()
+    session, view = TracedSession(), split_brain()
     async with dashboard(session=session, view=view) as (app, _, pilot):
         await pilot.press("4")
-        session.report(view.heard_us)
+        session.report(view.latest_event_us)
         await until(pilot, lambda: fault_rows(app))
         events = [one.event for row in app.store.get(DebugView).future.rows for one in row.happenings]
         assert {getattr(event, "id", 0) for event in events} >= set(view.faults) != set()
@@ -125,7 +127,7 @@ async def test_selection_follows_new_rows_only_while_it_is_on_the_last_one() -> 
             await pilot.press(*keys)
             session.inject(number)
             await until(pilot, lambda: fault_rows(app) == number)  # noqa: B023 - awaited at once
-            assert selection.place(app.store.get(DebugView), app.store.ui) == selected
+            assert selection.selected_index(app.store.get(DebugView), app.store.ui) == selected
 
 
 async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
@@ -133,12 +135,12 @@ async def test_lab_commands_on_the_timeline_pass_the_dashboard_checks() -> None:
     async with dashboard(session=session) as (app, _, pilot):
         await open_timeline(app, session, pilot)
         await pilot.press("f", "x", "d", "space", "colon", *"crash", "space", *"n2", "enter")
-        await until(pilot, lambda: len(session.asked) == 3)
+        await until(pilot, lambda: len(session.submitted) == 3)
         await pilot.press(
             "exclamation_mark", "colon", *"crash", "space", *"n3", "enter", "colon", *"break", "space", *"off", "enter"
         )
-        await until(pilot, lambda: "debug --live" in selection.moment(app.store.ui).notice)
-        assert session.asked == ["messages on", "freeze", "crash n2"]
+        await until(pilot, lambda: "debug --live" in selection.debugger_state(app.store.ui).notice)
+        assert session.submitted == ["messages on", "freeze", "crash n2"]
 
 
 async def test_event_filter_is_not_carried_into_the_timeline_search() -> None:
@@ -157,7 +159,7 @@ async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
         assert not any(
             turn.change("role") for turn in app.store.get(DebugView).future.story.turns if turn.took != RECORD
         )
-        assert session.asked == []
+        assert session.submitted == []
 
 
 async def test_observer_sees_notice_when_tracing_is_off() -> None:
@@ -171,9 +173,9 @@ async def test_observer_sees_notice_when_tracing_is_off() -> None:
 async def test_frozen_lab_stays_frozen() -> None:
     async with dashboard(session=TracedSession(), view=replace(healthy(), frozen=True)) as (app, session, pilot):
         await pilot.press("4")
-        await until(pilot, lambda: toasts(app) and session.asked)
+        await until(pilot, lambda: toasts(app) and session.submitted)
         assert "frozen" in toasts(app)[0]
-        assert (app.store.ui.screen, session.asked) == ("live", ["messages on"])
+        assert (app.store.ui.screen, session.submitted) == ("live", ["messages on"])
 
 
 async def test_replay_without_messages_explains_how_to_record_them() -> None:

@@ -14,7 +14,7 @@ from cluster.telemetry.view import EMPTY
 from scenarios.card.questions import letter_of
 from tests.tui.builders import MODES, build_context, ui_state, with_fields
 from tests.tui.golden.kept_runs import incidents_at
-from tests.tui.reading import whole
+from tests.tui.reading import joined_text
 from tui.modes.demo.controller import LATE_S, LONG_S
 from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.panes.steps import next_row
@@ -192,8 +192,8 @@ async def test_restart_hides_the_aborted_runs() -> None:
         MODES.load_selector(pane)(stage.store.get(IncidentView), stage.store.ui, 80, 18)
         for pane in ("stage", "stage_sentence")
     ]
-    assert "stopped early" not in whole([row for rows in shown for row in rows])
-    assert "starting" in whole([next_row(stage.store.get(IncidentView), stage.store.ui)])
+    assert "stopped early" not in joined_text([row for rows in shown for row in rows])
+    assert "starting" in joined_text([next_row(stage.store.get(IncidentView), stage.store.ui)])
     await stage.settled()
     assert not stage.store.ui.of(DemoState).clears
     stage.close()

@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.records import RecordsBroken
 from scenarios.watch import opening
-from tests.tui.golden.kept_runs import kept, kept_view
+from tests.tui.golden.kept_runs import initial_incident_view, load_recorded_runs
 from tui.modes.demo.playback import PairPlayback
 from tui.modes.incidents.view import IncidentView
 
@@ -19,7 +19,7 @@ FAST = 0.05
 
 class Front:
     def __init__(self) -> None:
-        self.view = kept_view()
+        self.view = initial_incident_view()
         self.told: list[IncidentView] = []
         self._bell = asyncio.Event()
 
@@ -35,13 +35,13 @@ class Front:
 
 @pytest.fixture
 def front(monkeypatch: pytest.MonkeyPatch) -> Front:
-    monkeypatch.setattr(opening, "told_of", lambda _card, run_dir: kept().news[run_dir.name])
+    monkeypatch.setattr(opening, "load_updates", lambda _card, run_dir: load_recorded_runs().news[run_dir.name])
     return Front()
 
 
 async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, pace=FAST))
     await front.until_told()
     assert {run.phase for run in front.view.runs.values()} == {"waiting"}
     assert not any(run.went_ns for run in front.view.runs.values())
@@ -53,13 +53,13 @@ async def test_each_side_starts_at_its_step_and_ends_with_its_verdict(front: Fro
     await playing
     assert [run.outcome.verdict for run in front.view.runs.values() if run.outcome is not None] == ["FAIL", "PASS"]
     assert front.view.differences is not None
-    assert all(front.view.earlier(side) for side in front.view.runs)
+    assert all(front.view.is_from_earlier_session(side) for side in front.view.runs)
     assert len({view.runs["broken"].now_ns for view in front.told}) > 2
 
 
 async def test_presented_side_is_complete_immediately(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(kept().slug, PAIR, told=("broken",)))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, told=("broken",)))
     while not any(run.outcome for run in front.view.runs.values()):
         await front.until_told()
     assert front.view.runs["canonical"].phase == "waiting"
@@ -69,7 +69,7 @@ async def test_presented_side_is_complete_immediately(front: Front) -> None:
 
 async def test_paused_playback_resumes_at_the_same_position(front: Front) -> None:
     playback = PairPlayback(front)
-    playing = asyncio.create_task(playback.play(kept().slug, PAIR, pace=FAST))
+    playing = asyncio.create_task(playback.play(load_recorded_runs().slug, PAIR, pace=FAST))
     playback.go("broken")
     while not (front.view.runs and front.view.runs["broken"].went_ns):
         await front.until_told()
@@ -89,4 +89,4 @@ async def test_paused_playback_resumes_at_the_same_position(front: Front) -> Non
 async def test_unreadable_recording_raises(front: Front, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
     with pytest.raises(RecordsBroken, match="is missing"):
-        await PairPlayback(front).play(kept().slug, PAIR)
+        await PairPlayback(front).play(load_recorded_runs().slug, PAIR)

@@ -11,9 +11,9 @@ import pytest
 
 from cluster.session.idle import IdleSession
 from cluster.telemetry.view import EMPTY
-from scenarios.catalog import cards, load
-from scenarios.drill.plan import planned
-from scenarios.drill.seen import SeenProcess
+from scenarios.catalog import load, load_specs
+from scenarios.drill.plan import plan_incident_drill
+from scenarios.drill.seen import ObservedProcess
 from tests.tui.builders import ui_state
 from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
@@ -24,7 +24,7 @@ from tui.modes.drill.view import DrillView
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
 CARD = load("stale-lock-holder").card
-SEED = next(seed for seed in range(100) if planned(CARD, cards(), seed, 2).batches[2].struck)
+SEED = next(seed for seed in range(100) if plan_incident_drill(CARD, load_specs(), seed, 2).batches[2].struck)
 
 
 async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
@@ -65,7 +65,7 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
         assert "Your summary asleep" in " ".join(text_of(app, "lesson").split())
         assert not app.complaints
     assert drill.last is not None
-    assert drill.last.well
+    assert drill.last.succeeded
     assert len([*(tmp_path / "drills").glob("*.json")]) == 1
     await drill.close()
 
@@ -110,5 +110,5 @@ async def test_restart_key_restarts_process(tmp_path: Path) -> None:
         await drill.close()
 
 
-def _processes(view: DrillView) -> tuple[SeenProcess, ...]:
+def _processes(view: DrillView) -> tuple[ObservedProcess, ...]:
     return view.batches[-1].seen.processes if view.batches else ()

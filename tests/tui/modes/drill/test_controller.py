@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.seen import Change
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
-from tests.tui.drill_views import ACTED, LOST, PAGING, PLAN, QUIET, RECOVERED, STARTING, TAKEN, StandingDrill, debriefed
-from tests.tui.reading import whole
+from tests.tui.drill_views import ACTED, LOST, PAGING, PLAN, QUIET, RECOVERED, STARTING, TAKEN, FakeDrill, debriefed
+from tests.tui.reading import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
 from tui.modes.drill.panes.marks import older_batch
@@ -31,7 +31,7 @@ class Driver:
     """Sends keys to a drill controller with a fixed view, and acts as its dashboard."""
 
     def __init__(self, view: DrillView) -> None:
-        self.drill = StandingDrill(view)
+        self.drill = FakeDrill(view)
         self.store = Store(EMPTY, ui_state(screen="desk", lab=False))
         self.notices: list[str] = []
         self.opened: list[str] = []
@@ -264,7 +264,7 @@ def test_follow_needs_selected_line() -> None:
 def test_home_and_end_select_first_and_last_line() -> None:
     driver = Driver(TAKEN)
     driver.press("tab", "tab", "home")
-    assert log.place(driver.store.get(DrillView), driver.ui) == 0
+    assert log.selected_index(driver.store.get(DrillView), driver.ui) == 0
     driver.press("down", "end")
     assert (driver.desk.row, driver.desk.batch) == (-1, 0), "it follows what is still written"
     assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
@@ -301,9 +301,9 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
     assert (driver.desk.batch, driver.ui.filter) == (3, "order-1003")
     driver.drill.changed(ACTED)
     assert older_batch(driver.store.get(DrillView), driver.ui) == 3
-    assert "esc all lines" in whole(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
-    assert "esc batch 5" in whole(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
+    assert "esc batch 5" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("escape")
     assert (older_batch(driver.store.get(DrillView), driver.ui), driver.ui.filter) == (0, "order-1003")
 
@@ -329,9 +329,9 @@ def test_action_result_is_shown_as_notice() -> None:
 def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
     driver = Driver(TAKEN)
     driver.press("tab", "tab", "up", "enter")
-    assert "esc" in whole(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
+    assert "esc" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
     driver.press("m")
-    assert "esc" not in whole(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
+    assert "esc" not in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
 
 
 def test_older_changes_and_alerts_are_reachable() -> None:

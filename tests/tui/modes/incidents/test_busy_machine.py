@@ -12,10 +12,10 @@ from scenarios.catalog import Incident, load
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
 from scenarios.verdict.judging import judge
-from scenarios.watch.messages import Judged, News
+from scenarios.watch.messages import RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
-from tests.tui.golden.kept_runs import kept
+from tests.tui.golden.kept_runs import load_recorded_runs
 from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened, requests
 from tui.cli import run
 from tui.modes.incidents import runs as runs_module
@@ -28,14 +28,14 @@ async def test_busy_machine_raises_the_scale_unless_one_is_given(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, asked: float | None, scales: list[float], says: int
 ) -> None:
     begun = requests(monkeypatch)
-    monkeypatch.setattr(runs_module, "scale_here", lambda _: 4)
+    monkeypatch.setattr(runs_module, "measure_scale", lambda _: 4)
     house = await opened(tmp_path, scale=asked)
     await house.incident_runs.run(SLUG, ("broken", "canonical"))
     await house.incident_runs.run(SLUG, ("broken",), by_hand=True)
     assert [request.options.scale for request in begun] == [scales[0], *scales]
     demo = load(SLUG).card.demo
     assert demo is not None
-    monkeypatch.setattr(runs_module, "scale_here", lambda _: 1)
+    monkeypatch.setattr(runs_module, "measure_scale", lambda _: 1)
     await house.incident_runs.run(SLUG, ("broken",), waits=True)  # the demo's minimum scale
     assert begun[-1].options.scale == demo.scale > 1
     assert house.said == [("this machine is busy: running with --scale 4 (longer timeouts)", False)] * says
@@ -56,16 +56,16 @@ async def test_failed_fixed_run_warns_about_increased_load(
             assert isinstance(request, RunRequest)
             return cls(request.options.variant)
 
-        async def news(self) -> AsyncIterator[tuple[News, ...]]:
+        async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
             yield tuple(
                 replace(one, outcome=replace(one.outcome, verdict=verdict))
-                if isinstance(one, Judged) and self._side == "canonical"
+                if isinstance(one, RunFinished) and self._side == "canonical"
                 else one
-                for one in kept().news[self._side]
+                for one in load_recorded_runs().news[self._side]
             )
 
     monkeypatch.setattr(runs_module, "RunSession", Judging)
-    monkeypatch.setattr("tui.modes.incidents.time_scale.scale_here", lambda _: wanted)
+    monkeypatch.setattr("tui.modes.incidents.time_scale.measure_scale", lambda _: wanted)
     house = await opened(tmp_path, scale=1.0)
     await house.incident_runs.run(SLUG, ("broken", "canonical"))
     assert house.said == said
@@ -81,6 +81,6 @@ def test_command_line_pair_warns_about_increased_load(
         return judge(incident, stale_lock_run(tmp_path / asked.variant, twice), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    monkeypatch.setattr("tui.modes.incidents.time_scale.scale_here", lambda _: wanted)
+    monkeypatch.setattr("tui.modes.incidents.time_scale.measure_scale", lambda _: wanted)
     assert run(["pair", SLUG, "--scale", "1", "--seed", "7", "--runs", str(tmp_path)]) != 0
     assert (BUSY in capsys.readouterr().err) == (wanted == 4)

@@ -18,7 +18,7 @@ from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
 from tui.modes.incidents.mode import IncidentsMode
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.screens.catalog import IncidentsScreen
 from tui.modes.incidents.screens.run import RunScreen
 from tui.modes.incidents.state import IncidentState
@@ -305,7 +305,11 @@ def test_run_key_uses_the_selected_incident() -> None:
 
 def test_stop_does_not_affect_another_incident() -> None:
     other = replace(
-        incidents_at(), card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=incidents_at(1.6)
+        incidents_at(),
+        card=build_incident_card(entry("lock-leak-crash")),
+        runs={},
+        going=(),
+        elsewhere=incidents_at(1.6),
     )
     bench = Bench(other, slug="lock-leak-crash").press("s")
     assert bench.incident_runs.asked == []

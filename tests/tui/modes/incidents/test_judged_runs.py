@@ -27,7 +27,7 @@ async def test_run_requested_after_the_verdict_waits_for_shutdown(
     house = await opened(tmp_path)
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(house.incident_runs.run(SLUG, ("broken",)))
-        await house.until(lambda view: view.leaves)
+        await house.until(lambda view: view.is_shutting_down)
         again = tasks.create_task(house.incident_runs.run(SLUG, ("canonical",)))
         await asyncio.wait([again], timeout=0)
         may_leave.set()
@@ -37,10 +37,10 @@ async def test_run_requested_after_the_verdict_waits_for_shutdown(
 def test_setting_changed_after_the_verdict_applies_to_the_next_run() -> None:
     over = incidents_at()
     leaving = replace(over, going=("broken",), chosen={"broken": {"fencing": "on"}})
-    assert leaving.leaves
+    assert leaving.is_shutting_down
     assert leaving.settings("broken")["fencing"] == "on"
-    assert not replace(leaving, waiting=("canonical",)).leaves
-    assert incidents_at(1.0).goes_on("broken")
+    assert not replace(leaving, waiting=("canonical",)).is_shutting_down
+    assert incidents_at(1.0).accepts_commands("broken")
     assert Bench(replace(over, going=("broken",))).press("t").incident_runs.asked == [
         ("choose", "broken", "fencing", "on")
     ]

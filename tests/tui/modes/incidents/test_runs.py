@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import Entry, entry, load
-from scenarios.verdict.judging import judge, seal
-from scenarios.watch.messages import GO, Judged, News, Opened
+from scenarios.verdict.judging import judge, write_verdict
+from scenarios.watch.messages import GO, RunDescription, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
-from tests.tui.golden.kept_runs import kept
+from tests.tui.golden.kept_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
-from tui.modes.incidents.runs import ENDED, IncidentRuns, Settings, card_of
+from tui.modes.incidents.runs import ENDED, IncidentRuns, Settings, build_incident_card
 from tui.modes.incidents.view import IncidentView
 
 SLUG = "stale-lock-holder"
@@ -77,7 +77,7 @@ async def test_expected_duration_is_known_before_the_first_run(tmp_path: Path) -
 
 async def test_unimplemented_incident_is_listed_but_not_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     bare = Entry(entry(SLUG).row, None)
-    assert not card_of(bare).built
+    assert not build_incident_card(bare).built
     harness = await opened(tmp_path)
     monkeypatch.setattr(runs_module, "entry", lambda slug: bare)
     with pytest.raises(UsageError, match="not implemented"):
@@ -110,7 +110,9 @@ async def test_tried_setting_is_reset_when_both_sides_run(tmp_path: Path, monkey
     await runs.run(SLUG, ("broken",))
     await runs.run(SLUG, ("broken",))
     with monkeypatch.context() as calm:
-        calm.setattr(runs_module, "holds", lambda *_: False)  # no fault would be injected, so nothing runs or is reset
+        calm.setattr(
+            runs_module, "condition_holds", lambda *_: False
+        )  # no fault would be injected, so nothing runs or is reset
         with pytest.raises(UsageError, match="no fault to inject"):
             await runs.run(SLUG, ("broken",), by_hand=True)
     assert runs.view.chosen == {"broken": {"fencing": "off"}}
@@ -131,8 +133,10 @@ class Kept:
     async def open(cls, request: object) -> Kept:
         return cls()
 
-    async def news(self) -> AsyncIterator[tuple[News, ...]]:
-        yield tuple(one for one in kept().news["broken"] if self.judged or not isinstance(one, Judged))
+    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+        yield tuple(
+            one for one in load_recorded_runs().news["broken"] if self.judged or not isinstance(one, RunFinished)
+        )
 
     async def close(self) -> None:
         """Do nothing: there is no runner process."""
@@ -160,11 +164,13 @@ async def test_session_runs_are_distinguished_from_stored_runs(
     monkeypatch.setattr(runs_module, "RunSession", Kept)
     monkeypatch.setattr(Kept, "judged", judged)
     old = stale_lock_run(tmp_path / f"20250101-000000.000-{SLUG}-canonical", [])
-    seal(old, judge(load(SLUG), old, 1.0))
+    write_verdict(old, judge(load(SLUG), old, 1.0))
     harness = await opened(tmp_path)
-    assert harness.incident_runs.view.earlier("canonical")
+    assert harness.incident_runs.view.is_from_earlier_session("canonical")
     await harness.incident_runs.run(SLUG, ("broken",))
-    assert [side for side in ("broken", "canonical") if harness.incident_runs.view.earlier(side)] == ["canonical"]
+    assert [side for side in ("broken", "canonical") if harness.incident_runs.view.is_from_earlier_session(side)] == [
+        "canonical"
+    ]
     assert harness.incident_runs.newest == {(SLUG, "broken"): harness.run("broken")}
     assert (harness.run("broken").outcome is not None) == judged
     assert harness.run("broken").lost == ("" if judged else ENDED)
@@ -226,10 +232,10 @@ class Waiting(Kept):
         self._over.set()
         return len(self.asked)
 
-    async def news(self) -> AsyncIterator[tuple[News, ...]]:
+    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         await self._over.wait()
         if self.asked == [GO]:
-            yield tuple(kept().news["broken"])
+            yield tuple(load_recorded_runs().news["broken"])
 
     async def close(self) -> None:
         self._over.set()
@@ -371,17 +377,17 @@ async def test_rerun_after_a_timeout_uses_a_larger_scale(tmp_path: Path, monkeyp
     class RunsOut(Kept):
         """A fake session whose run times out before its workload finishes."""
 
-        async def news(self) -> AsyncIterator[tuple[News, ...]]:
+        async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
             async for batch in super().news():
                 yield tuple(self._late(one) for one in batch)
 
-        def _late(self, one: News) -> News:
-            if isinstance(one, Judged):
+        def _late(self, one: RunUpdate) -> RunUpdate:
+            if isinstance(one, RunFinished):
                 return replace(one, outcome=replace(one.outcome, verdict="VACUOUS"))
-            return replace(one, duration_s=1.0) if isinstance(one, Opened) else one
+            return replace(one, duration_s=1.0) if isinstance(one, RunDescription) else one
 
     begun = requests(monkeypatch, RunsOut)
-    monkeypatch.setattr(runs_module, "scale_here", lambda _: 1)
+    monkeypatch.setattr(runs_module, "measure_scale", lambda _: 1)
     harness = await opened(tmp_path, scale=None)
     for _ in range(2):
         await harness.incident_runs.run(SLUG, ("broken",))

@@ -48,17 +48,17 @@ def test_manual_partial_fix_is_kept_when_another_part_is_chosen() -> None:
         over.runs["broken"], toggles=over.runs["broken"].toggles | {"fencing": "on"}, answers=("as it happened",)
     )
     by_hand = replace(over, runs={**over.runs, "broken": turned})
-    assert by_hand.cure_begun("broken", "lock") == {"fencing": "on"}
-    assert by_hand.cure_begun("broken", "ttl_ms") == {}, "which is no part of it"
-    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).cure_begun("broken", "lock") == {}, (
+    assert by_hand.manual_partial_fix("broken", "lock") == {"fencing": "on"}
+    assert by_hand.manual_partial_fix("broken", "ttl_ms") == {}, "which is no part of it"
+    assert replace(by_hand, chosen={"broken": {"fencing": "off"}}).manual_partial_fix("broken", "lock") == {}, (
         "somebody chose since"
     )
-    assert over.cure_begun("broken", "lock") == {}
+    assert over.manual_partial_fix("broken", "lock") == {}
 
 
 def test_next_run_includes_the_manual_partial_fix(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        IncidentView, "cure_begun", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
+        IncidentView, "manual_partial_fix", lambda _, side, toggle: {"fencing": "on"} if toggle == "lock" else {}
     )
     runs = IncidentRuns(tmp_path, lambda _: None, lambda *_: None, Settings())
     runs.turn_to("stale-lock-holder")

@@ -13,14 +13,14 @@ from tests.tui.modes.incidents.test_controller import SLUG, Bench
 from tests.tui.reading import lines
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.incidents.panes import title as incident_title
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.modes.lab.panes import title
 
 GOING = incidents_at(0.1, ("broken",))
 ASKING = replace(GOING, runs={"broken": replace(GOING.runs["broken"], asks=(AskedFault("pause", "w1", 2_500.0),))})
-ANOTHER = replace(ASKING, card=card_of(entry("lock-leak-crash")), runs={}, going=(), elsewhere=ASKING)
+ANOTHER = replace(ASKING, card=build_incident_card(entry("lock-leak-crash")), runs={}, going=(), elsewhere=ASKING)
 
 
 def heading(bench: Bench, width: int) -> str:

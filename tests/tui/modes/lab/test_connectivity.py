@@ -5,15 +5,22 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.telemetry.fold import fold
-from cluster.telemetry.quorum import best_reach, cut_links, leader_of_side, present_leader, quorum_of, reach
+from cluster.telemetry.quorum import (
+    blocked_links,
+    current_leader,
+    largest_voter_group,
+    leader_of_side,
+    quorum_size,
+    reachable_voters,
+)
 from tests.tui import sample_raft_gossip as sample
 from tui.modes.lab.connectivity import has_quorum_contact
 from tui.widgets.drawing.node_glyphs import states_of
 
 
 def test_the_present_leader_is_that_of_the_highest_term() -> None:
-    view = sample.mock_up()
-    leader, stale = present_leader(view), leader_of_side(view, 1)
+    view = sample.split_brain()
+    leader, stale = current_leader(view), leader_of_side(view, 1)
     assert leader is not None
     assert stale is not None
     assert (leader.node, leader.term) == ("n3", 8)
@@ -26,26 +33,26 @@ def test_crashed_leader_is_dropped_and_paused_leader_is_kept() -> None:
     view = sample.healthy()
     frozen = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "paused", 1, 1, "SIGSTOP"))
     dead = fold(view, sample.e.ProcessChanged(view.now_us, "n3", "down", 1, 1, "SIGKILL"))
-    leader = present_leader(frozen)
+    leader = current_leader(frozen)
     assert leader is not None
     assert leader.node == "n3"
     assert not has_quorum_contact(frozen, leader)
-    assert present_leader(dead) is None
+    assert current_leader(dead) is None
 
 
 def test_reach_counts_running_voters_in_both_directions() -> None:
-    view = sample.mock_up()
-    cuts = cut_links(view)
-    assert quorum_of(view) == 5
-    assert reach(view, cuts, "n4") == ["n4", "n9"]
-    assert best_reach(view, cuts) == ["n1", "n2", "n3", "n5", "n6", "n7", "n8"]
+    view = sample.split_brain()
+    cuts = blocked_links(view)
+    assert quorum_size(view) == 5
+    assert reachable_voters(view, cuts, "n4") == ["n4", "n9"]
+    assert largest_voter_group(view, cuts) == ["n1", "n2", "n3", "n5", "n6", "n7", "n8"]
     one_way = {("n3", "n1"): 1}
-    assert "n1" not in reach(view, one_way, "n3")
-    assert "n3" not in reach(view, one_way, "n1")
+    assert "n1" not in reachable_voters(view, one_way, "n3")
+    assert "n3" not in reachable_voters(view, one_way, "n1")
 
 
 def test_states_put_the_process_before_the_role() -> None:
-    states = states_of(sample.mock_up())
+    states = states_of(sample.split_brain())
     assert states == {
         "n1": "follower",
         "n2": "follower",

@@ -7,7 +7,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.view import ClusterView
 from tests.tui.builders import MODES, build_context, ui_state
 from tests.tui.fake_session import FakePlayback
-from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, mock_up, no_leader, up
+from tests.tui.sample_raft_gossip import ZERO, cut, healthy, lab, no_leader, split_brain, up
 from tui.modes.lab.mode import LabMode
 from tui.modes.lab.state import LabState
 from tui.shell.action import PAUSE_S_DEFAULT, Action
@@ -195,7 +195,7 @@ def test_partition_is_previewed() -> None:
 
 
 def test_preview_includes_existing_partitions() -> None:
-    view = Bench(mock_up()).store.view
+    view = Bench(split_brain()).store.view
     bench = Bench(view, cursor="n1", marked=("n1", "n2"))
     bench.press("p")
     assert [line[:1] for line in bench.preview] == ["A", "B", "C"]
@@ -315,7 +315,7 @@ def test_k_once_more_closes_the_disk_menu_and_goes_up() -> None:
 
 
 def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:
-    bench = Bench(mock_up())
+    bench = Bench(split_brain())
     bench.press("down", "up", "up")
     assert bench.store.ui.follow
     bench.dashboard.lit = "events"
@@ -326,7 +326,7 @@ def test_in_the_log_the_arrows_choose_a_line_and_nowhere_else() -> None:
 
 
 def test_page_keys_scroll_log_or_focused_pane() -> None:
-    bench = Bench(mock_up())
+    bench = Bench(split_brain())
     bench.press("pageup")
     assert (bench.store.ui.follow, bench.store.ui.scroll) == (False, 0)
     bench.press("end", "2", "pageup")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from cluster.core.types import SECOND
-from cluster.telemetry.chapters import Hits
+from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.events import Heartbeat
 from tests.tui.builders import MODES
 from tests.tui.fake_session import FakePlayback
@@ -81,10 +81,10 @@ def test_play_at_end_restarts() -> None:
 def test_playback_pauses_at_end() -> None:
     bench, playback = replay()
     bench.press("space")
-    bench.lab.playback.rest_at_end()
+    bench.lab.playback.pause_at_end()
     assert playback.playing
     playback.place = 6
-    bench.lab.playback.rest_at_end()
+    bench.lab.playback.pause_at_end()
     assert not playback.playing
     assert bench.store.ui.paused
     assert running(bench) == 5, "the view includes every recorded event"
@@ -122,7 +122,7 @@ def test_filter_searches_whole_recording() -> None:
     assert not keys.follow()
     bench.press("slash", *"n3 up", "enter")
     assert keys.follow()
-    assert keys.position.hits == Hits((3_000_000,), 1, whole=True)
+    assert keys.position.hits == SearchMatches((3_000_000,), 1, whole=True)
     assert not keys.follow(), "all is found"
     bench.press("slash", "escape")
     assert keys.follow()

@@ -9,7 +9,7 @@ import pytest
 from cluster.commands import parse
 from cluster.core.errors import UsageError
 from cluster.core.types import sorted_by_number
-from cluster.telemetry.roster import roster_of
+from cluster.telemetry.roster import build_roster
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.marks import exhaustive_except
 from tests.tui import sample_views as sample
@@ -59,7 +59,7 @@ def test_previewed_sides_match_applied_partition(seen: str, role: str) -> None:
     view, text = VIEWS[seen], f"cut {role} | rest"
     shown, reason, side = typed(view, text), "", []
     try:
-        struck = parse(text).resolved(roster_of(view, draw=4711))  # as the supervisor does it, with its own luck
+        struck = parse(text).resolved(build_roster(view, draw=4711))  # as the supervisor does it, with its own luck
         side = sorted_by_number(struck.sides[0])  # type: ignore[union-attr]
     except UsageError as refusal:
         reason = str(refusal)
@@ -82,7 +82,7 @@ def test_confirmed_command_names_its_targets(seen: str, text: str) -> None:
     bench.type(text)
     dashboard = bench.press("enter")
     for command, sentence, _ in dashboard.confirmed:
-        struck = parse(text).resolved(roster_of(VIEWS[seen], draw=4711)).targets  # type: ignore[union-attr]
+        struck = parse(text).resolved(build_roster(VIEWS[seen], draw=4711)).targets  # type: ignore[union-attr]
         assert parse(command).targets == struck  # type: ignore[union-attr]
         assert set(re.findall(r"\bn\d+", sentence)) <= {*struck}
 
@@ -96,7 +96,7 @@ def test_random_target_is_not_named() -> None:
 
 
 def test_random_target_needs_confirmation_if_quorum_is_at_risk() -> None:
-    view = sample.build(sample.Stage(count=7, voters=5, dead=("n4", "n5")))
+    view = sample.build(sample.ClusterSpec(count=7, voters=5, dead=("n4", "n5")))
     dashboard = Bench(view).press("colon", *"crash", "space", *"any", "enter")
     ((text, sentence, _),) = dashboard.confirmed
     assert text == "crash any"

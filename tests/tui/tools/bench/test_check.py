@@ -7,26 +7,32 @@ import json
 import pytest
 
 from cluster.check.formats import read
-from cluster.check.operations import operations_of_entries
-from tui.tools.bench.histories import GROWING, REGISTER, Load, concurrent_history, drawn
+from cluster.check.operations import build_operations
+from tui.tools.bench.histories import (
+    APPEND_OPERATIONS,
+    REGISTER_OPERATIONS,
+    HistorySpec,
+    concurrent_history,
+    generate_history,
+)
 from tui.tools.bench.suites import check
 
 SMALL = (
-    Load("small register", 200, 4, 5, REGISTER, unknown=0.05),
-    Load("small growing", 200, 4, 2, GROWING, unknown=0.05),
+    HistorySpec("small register", 200, 4, 5, REGISTER_OPERATIONS, unknown=0.05),
+    HistorySpec("small growing", 200, 4, 2, APPEND_OPERATIONS, unknown=0.05),
 )
 
 
 @pytest.mark.parametrize("load", SMALL)
-def test_history_has_requested_size_and_is_reproducible(load: Load) -> None:
-    operations = operations_of_entries(read(drawn(load, 1)))
+def test_history_has_requested_size_and_is_reproducible(load: HistorySpec) -> None:
+    operations = build_operations(read(generate_history(load, 1)))
     assert (operations.count, len(operations.by_key)) == (load.operations, load.keys)
-    assert drawn(load, 1) == drawn(load, 1) != drawn(load, 2)
+    assert generate_history(load, 1) == generate_history(load, 1) != generate_history(load, 2)
     assert any(o.outcome == "info" for own in operations.by_key.values() for o in own)
 
 
 def test_concurrent_history_operations_all_overlap() -> None:
-    (own,) = operations_of_entries(read(concurrent_history(20, 1))).by_key.values()
+    (own,) = build_operations(read(concurrent_history(20, 1))).by_key.values()
     assert max(o.begun for o in own) < min(o.ended for o in own)
 
 

@@ -31,7 +31,7 @@ def test_stopwatch_measures_from_fault_to_leader_of_higher_term() -> None:
 
 
 def test_quantiles_are_measured_values() -> None:
-    assert [failover.at([1.0, 2.0, 3.0, 4.0], share) for share in (0.0, 0.25, 0.5, 0.75, 0.99, 1.0)] == [
+    assert [failover.quantile([1.0, 2.0, 3.0, 4.0], share) for share in (0.0, 0.25, 0.5, 0.75, 0.99, 1.0)] == [
         1.0,
         1.0,
         2.0,

@@ -10,7 +10,13 @@ from tests.tui.tools.bench import http2_server
 from tui.tools.bench.baselines import etcd
 from tui.tools.bench.baselines.faultline import Faultline
 from tui.tools.bench.baselines.grpc_load import GrpcLoad, put_request
-from tui.tools.bench.baselines.interface import CONNECTIONS_MAX, LoadResult, Slots, requests, shares
+from tui.tools.bench.baselines.interface import (
+    CONNECTIONS_MAX,
+    LoadCounter,
+    LoadResult,
+    encode_requests,
+    slots_per_connection,
+)
 from tui.tools.bench.suites import raft
 
 
@@ -24,20 +30,22 @@ def loaded(per_s: int, cpu_s: float) -> LoadResult:
     ("inflight", "expected"), [(1, [1]), (8, [1] * 8), (16, [2] * 8), (11, [2, 2, 2, 1, 1, 1, 1, 1])]
 )
 def test_slots_are_divided_among_connections(inflight: int, expected: list[int]) -> None:
-    assert shares(inflight) == expected
-    assert sum(shares(inflight)) == inflight
-    assert len(shares(inflight)) <= CONNECTIONS_MAX
+    assert slots_per_connection(inflight) == expected
+    assert sum(slots_per_connection(inflight)) == inflight
+    assert len(slots_per_connection(inflight)) <= CONNECTIONS_MAX
 
 
 def test_requests_are_reproducible() -> None:
-    first, second = (requests(2, lambda slot, key, value: f"{slot} {key} {len(value)}".encode()) for _ in range(2))
+    first, second = (
+        encode_requests(2, lambda slot, key, value: f"{slot} {key} {len(value)}".encode()) for _ in range(2)
+    )
     assert first == second
     assert first[1][0].startswith(b"1 key-")
     assert first[0][0].endswith(b" 100")
 
 
 def test_ratios_use_best_setting_of_each_round() -> None:
-    figures: raft.Figures = {
+    figures: raft.Results = {
         (raft.OURS, 64): [loaded(300, 0.3), loaded(1_000, 0.5)],
         ("pysyncobj", 64): [loaded(100, 0.2), loaded(100, 0.2)],
         ("pysyncobj-fast", 64): [loaded(150, 0.3), loaded(50, 0.1)],
@@ -71,7 +79,7 @@ async def test_grpc_load_respects_http2_flow_control() -> None:
     loop = asyncio.get_running_loop()
     server = http2_server.Counter()
     listening = await loop.create_server(lambda: server, "127.0.0.1", 0)
-    slots = Slots()
+    slots = LoadCounter()
     slots.counting = True
     load = GrpcLoad(etcd.PUT, 600, slots)
     await loop.create_connection(lambda: load, "127.0.0.1", listening.sockets[0].getsockname()[1])

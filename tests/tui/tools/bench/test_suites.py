@@ -9,15 +9,15 @@ import click
 import pytest
 
 from tui.cli import run
-from tui.cli.bench import kinds
+from tui.cli.bench import benchmark_names
 from tui.tools.bench.debugger_pilot import KEY_HELD
-from tui.tools.bench.pilot import Start, cursor, pulse
+from tui.tools.bench.pilot import StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.report import Report
 from tui.tools.bench.screen import Screen
 from tui.tools.bench.suites import dashboard
 
 
-@pytest.mark.parametrize("kind", kinds())
+@pytest.mark.parametrize("kind", benchmark_names())
 def test_suite_has_help_parameters_and_measure(kind: str, capsys: pytest.CaptureFixture[str]) -> None:
     module = importlib.import_module(f"tui.tools.bench.suites.{kind}")
     assert all(isinstance(parameter, click.Option) for parameter in module.PARAMETERS)
@@ -52,7 +52,7 @@ def report() -> Report:
         }
     }
     keys = {"screen: cursor": [10.0, 20.0, None], "cluster: pause": [40.0, 50.0, 55.0]}
-    return dashboard._report(50, 5, (200, 50), [Start(900.0, 1_200.0, 1_300.0)], cpu, keys)
+    return dashboard._report(50, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, keys)
 
 
 def test_timed_out_key_is_recorded_as_its_timeout() -> None:
@@ -70,7 +70,9 @@ def test_report_marks_missed_targets() -> None:
 
 def test_held_key_has_higher_cpu_target_than_idle_screen() -> None:
     cpu = {name: {"front": 12.0} for name in ("4 time", KEY_HELD)}
-    found = dashboard._report(5, 5, (200, 50), [Start(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]})
+    found = dashboard._report(
+        5, 5, (200, 50), [StartupTimes(900.0, 1_200.0, 1_300.0)], cpu, {"time: row": [10.0, 200.0]}
+    )
     met = {target.what: target.met for target in found.targets}
     assert met["dashboard process on screen 4 time"] is False
     assert met[f"dashboard process on screen {KEY_HELD}"] is True
@@ -86,5 +88,5 @@ def test_report_has_json_and_text_forms() -> None:
 def test_node_glyphs_and_cursor_are_read_from_screen() -> None:
     screen = Screen(60, 4)
     screen.feed("\x1b[2;1H A 3/5 QUORUM [★●●] ╳╳ B 2/5 NO QUORUM [◌‖] · ✓ 8/8 safe\x1b[4;3H▸•  n12 ●F")
-    assert pulse(screen) == "★●●◌‖"
-    assert cursor(screen) == "n12"
+    assert node_glyphs(screen) == "★●●◌‖"
+    assert selected_node(screen) == "n12"

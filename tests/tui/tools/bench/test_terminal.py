@@ -37,7 +37,7 @@ def test_program_receives_terminal_size_and_keys() -> None:
     finally:
         terminal.type("q")
         terminal.close()
-    assert terminal.over
+    assert terminal.has_exited
 
 
 def test_until_times_out_and_close_kills_program(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +47,7 @@ def test_until_times_out_and_close_kills_program(monkeypatch: pytest.MonkeyPatch
         assert terminal.until(lambda screen: "never" in screen.row(0), 0.2) is None
     finally:
         terminal.close()
-    assert terminal.over
+    assert terminal.has_exited
 
 
 def test_until_returns_when_program_exits() -> None:
@@ -56,7 +56,7 @@ def test_until_returns_when_program_exits() -> None:
         began_s = time.monotonic()
         assert terminal.until(lambda screen: "never" in screen.row(0), 60.0) is None
         assert time.monotonic() - began_s < 50.0, "waited for the deadline after the program had exited"
-        assert "gone" in terminal.look().row(0)
+        assert "gone" in terminal.current_screen().row(0)
     finally:
         terminal.close()
 
@@ -67,8 +67,8 @@ def test_output_read_during_rest_reaches_screen() -> None:
         terminal.until(lambda screen: "40x5" in screen.row(0), 20.0)
         terminal.type("a")
         while terminal.received_bytes < len("\x1b[1;1H40x5\x1b[2;1H\x1b[31mgot a"):
-            terminal.rest(0.01)
-        assert terminal.look().row(1).startswith("got a")
+            terminal.read_for(0.01)
+        assert terminal.current_screen().row(1).startswith("got a")
     finally:
         terminal.type("q")
         terminal.close()

@@ -11,7 +11,7 @@ from cluster.commands import parse
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.screenshots import animation
 from tui.tools.screenshots.animation import TerminalRecording, TypedKeys
-from tui.tools.screenshots.catalog import FILM
+from tui.tools.screenshots.catalog import ANIMATION
 
 HOME = b"\x1b[H"
 
@@ -76,6 +76,6 @@ def test_early_exit_fails_recording() -> None:
 
 
 def test_catalog_animation_types_valid_command_and_ends_after_last_key() -> None:
-    typed = FILM.acts[0].keys.removeprefix(":")
+    typed = ANIMATION.acts[0].keys.removeprefix(":")
     assert parse(typed)
-    assert max(act.at_s + len(act.keys) * act.every_s for act in FILM.acts) < FILM.seconds
+    assert max(act.at_s + len(act.keys) * act.every_s for act in ANIMATION.acts) < ANIMATION.seconds

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tui.tools.screenshots.capture import picture_of_dashboard
+from tui.tools.screenshots.capture import capture_dashboard
 
 
 async def test_capture_applies_size_and_keys() -> None:
-    picture = await picture_of_dashboard(sample.mock_up(), (120, 36), ("2",))
+    picture = await capture_dashboard(sample.split_brain(), (120, 36), ("2",))
     lines = picture.text.splitlines()
     assert len(lines) == 36
     assert max(len(line) for line in lines) <= 120
@@ -17,5 +17,7 @@ async def test_capture_applies_size_and_keys() -> None:
 
 
 async def test_capture_is_deterministic() -> None:
-    first, second = [await picture_of_dashboard(sample.mock_up(), (80, 24), ui=ui_state(cursor="n4")) for _ in range(2)]
+    first, second = [
+        await capture_dashboard(sample.split_brain(), (80, 24), ui=ui_state(cursor="n4")) for _ in range(2)
+    ]
     assert first == second

@@ -29,7 +29,7 @@ def test_short_recording_gives_last_view_and_unmet_condition_gives_none() -> Non
 
 
 def test_stale_leader_needs_newer_leader_and_paused_node() -> None:
-    assert moments.stale_leader(sample.mock_up())
+    assert moments.stale_leader(sample.split_brain())
     assert not moments.stale_leader(sample.healthy())
 
 
@@ -41,12 +41,12 @@ def test_healthy_needs_all_nodes_up_and_chart_data() -> None:
 
 
 def test_split_view_needs_one_membership_view_per_side() -> None:
-    assert moments.split_view(sample.mock_up())
+    assert moments.split_view(sample.split_brain())
     assert not moments.split_view(sample.healthy())
 
 
 def test_doomed_entries_wait_for_the_new_leaders_own_commit() -> None:
-    assert moments.doomed_entries(sample.mock_up())
+    assert moments.doomed_entries(sample.split_brain())
     assert not moments.doomed_entries(sample.healthy())
 
 

@@ -17,7 +17,7 @@ SCREEN = Text("abc ★", style=f"{FOREGROUND} on {BACKGROUND}") + Text("xyz", st
 
 
 def svg(width: int = 20) -> str:
-    return drawing.svg_of(SCREEN, (width, 1), "faultline", BACKGROUND, FOREGROUND)
+    return drawing.render_svg(SCREEN, (width, 1), "faultline", BACKGROUND, FOREGROUND)
 
 
 def test_svg_uses_one_font_and_no_external_resource() -> None:
@@ -49,4 +49,4 @@ def test_missing_package_error_names_remedy() -> None:
     with pytest.raises(
         EnvironmentFailed, match=r"screenshots need the development packages \(no_such_thing: .*\): \./faultline test"
     ):
-        drawing.needed("no_such_thing")
+        drawing.require_package("no_such_thing")

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from cluster.causes.diagram import FOLD, NOTE, TOGETHER_US, DiagramRow
+from cluster.causes.diagram import FOLD, NOTE, ROW_SPAN_MAX_US, DiagramRow
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 Line = tuple[DiagramRow | None, DiagramRow | None]
 
 
-def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
+def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | None:
     """Return the compared branches, older first, or None if no comparison is shown."""
-    other = view.other if selection.moment(ui).compares else None
+    other = view.other if selection.debugger_state(ui).compares else None
     if other is None:
         return None
     left, right = sorted((view.future, other), key=lambda future: future.name)
@@ -22,10 +22,10 @@ def sides(view: DebugView, ui: UiState) -> tuple[Future, Future] | None:
 
 
 @lru_cache(maxsize=4)
-def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, ...]:
+def align_rows(left: Branch, right: Branch, opened: selection.Opened) -> tuple[Line, ...]:
     """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted."""
-    ours = list(selection.shown(left, opened))
-    theirs = list(selection.shown(right, opened))
+    ours = list(selection.expand_folds(left, opened))
+    theirs = list(selection.expand_folds(right, opened))
     found: list[Line] = []
     i = j = 0
     while i < len(ours) or j < len(theirs):
@@ -46,7 +46,7 @@ def lines(left: Future, right: Future, opened: selection.Opened) -> tuple[Line, 
 
 def _is_same_event(one: DiagramRow, other: DiagramRow) -> bool:
     """Return whether two rows show the same request, or responses to the same node, at about the same time."""
-    return abs(one.at_us - other.at_us) <= TOGETHER_US and _identity_of_row(one) == _identity_of_row(other)
+    return abs(one.at_us - other.at_us) <= ROW_SPAN_MAX_US and _identity_of_row(one) == _identity_of_row(other)
 
 
 def _identity_of_row(row: DiagramRow) -> tuple[object, ...]:

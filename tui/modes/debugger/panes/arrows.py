@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import pairwise
 
-from tui.modes.debugger.panes.labels import fitting
+from tui.modes.debugger.panes.labels import first_fitting
 from tui.state import Row
 
 
@@ -49,9 +49,9 @@ class Line:
         room = gap - (not passed)  # leave room for the arrowhead
         *long, short = names
         name = (
-            fitting((f" {one} " for one in long), room - 1)
-            or fitting((*long, f" {short} "), room - 1)
-            or fitting((short,), room)
+            first_fitting((f" {one} " for one in long), room - 1)
+            or first_fitting((*long, f" {short} "), room - 1)
+            or first_fitting((short,), room)
         )
         if name:
             first = start + step * (2 if name[0] == " " else 1)

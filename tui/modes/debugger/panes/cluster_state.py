@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.causes.broken_laws import laws_judged
+from cluster.causes.broken_laws import list_violations
 from cluster.causes.rendering import violation_text
 from cluster.core.types import NodeId
 from tui.modes.debugger.panes import lifelines, selection
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
@@ -48,9 +48,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
-def _violation_spans(future: Future, step: int) -> list[Span]:
+def _violation_spans(future: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
-    violations = laws_judged(future.story)
+    violations = list_violations(future.story)
     if known := [check for at, check in violations if at <= step]:
         return [(f"✖ {violation_text(known[-1].light, known[-1].evidence)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
@@ -65,7 +65,7 @@ def _fits(parts: list[Span], width: int) -> bool:
     return width_of(parts) + len(" · ") * (len(parts) - 1) < width
 
 
-def _committed(future: Future, step: int) -> str:
+def _committed(future: Branch, step: int) -> str:
     story = future.story
     commit, node = max([(int(story.value(node, "commit", step) or 0), node) for node in future.nodes], default=(0, ""))
     if not commit:

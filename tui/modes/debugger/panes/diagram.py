@@ -9,22 +9,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import lru_cache
 
-from cluster.causes.diagram import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_broken_law
-from cluster.causes.story import Story
+from cluster.causes.diagram import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
+from cluster.causes.story import RunTrace
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.turns import SentMessage, Turn
 from tui.modes.debugger.panes import aligned, labels, lifelines, related, selection, shown_nodes
 from tui.modes.debugger.panes.arrows import Line
 from tui.modes.debugger.panes.lifelines import Columns
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, window_around
 
 _TIME_CELLS = 7
 _MARK_CELL = 8
 _GUTTER = 10
-NAMED_EVERY = 40  # rows between repeated headings in an export
+HEADING_INTERVAL = 40  # rows between repeated headings in an export
 _ROWS_BEFORE = 3  # rows above the selection in a comparison, where the differences follow it
 _MARKS = {"here": ("▸", "marked"), "cause": ("↑", "accent"), "effect": ("↓", "good")}
 _PRE_VOTE = "starts a pre-vote"  # short label, without the term
@@ -32,14 +32,14 @@ _PRE_VOTE = "starts a pre-vote"  # short label, without the term
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the rows around the selection. In a comparison, render the older branch."""
-    both = aligned.sides(view, ui)
+    both = aligned.compared_branches(view, ui)
     if both is not None:
-        return side(view, ui, both, 0, width, height)
+        return render_comparison_side(view, ui, both, 0, width, height)
     future = view.future
-    found = selection.rows_of(view, ui)
+    found = selection.visible_rows(view, ui)
     if not found:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    at = selection.place(view, ui)
+    at = selection.selected_index(view, ui)
     placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(future, found[at]))
     marks = {
         at: "here",
@@ -57,13 +57,13 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def whole(future: Future, width: int) -> list[Row]:
+def render_all_rows(future: Branch, width: int) -> list[Row]:
     """Render all rows for export, without a selection and with the heading repeated at intervals."""
-    shown = shown_nodes.shown_at_first(future)
+    shown = shown_nodes.default_nodes(future)
     placed = lifelines.columns(shown, _GUTTER, width, frozenset(), len(future.nodes) - len(shown))
     lines: list[Row] = []
     for place, row in enumerate(future.rows):
-        if place % NAMED_EVERY == 0:
+        if place % HEADING_INTERVAL == 0:
             lines.append(_heading(future, placed, row.last, width, ascii=False))
         lines.append(_draw_row(future, row, placed, width, "", 0))
     return lines
@@ -71,17 +71,19 @@ def whole(future: Future, width: int) -> list[Row]:
 
 def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
     """Return the index of the row at a line of the pane. Return None if there is none, or in a comparison."""
-    shown = window_around(len(selection.rows_of(view, ui)), selection.place(view, ui), height - 1)
-    return shown[line - 1] if 0 < line <= len(shown) and aligned.sides(view, ui) is None else None
+    shown = window_around(len(selection.visible_rows(view, ui)), selection.selected_index(view, ui), height - 1)
+    return shown[line - 1] if 0 < line <= len(shown) and aligned.compared_branches(view, ui) is None else None
 
 
-def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, width: int, height: int) -> list[Row]:
+def render_comparison_side(
+    view: DebugView, ui: UiState, both: tuple[Branch, Branch], which: int, width: int, height: int
+) -> list[Row]:
     """Render branch `which` of a comparison, aligned with the other branch."""
     future = both[which]
     row = selection.row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    pairs = aligned.lines(*both, selection.moment(ui).opened)
+    pairs = aligned.align_rows(*both, selection.debugger_state(ui).opened)
     own = both.index(view.future)
     at = next((place for place, pair in enumerate(pairs) if pair[own] is row), 0)
     placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(view.future, row))
@@ -101,7 +103,7 @@ def side(view: DebugView, ui: UiState, both: tuple[Future, Future], which: int, 
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _row_without_event(future: Future, placed: Columns, step: int, width: int) -> Row:
+def _row_without_event(future: Branch, placed: Columns, step: int, width: int) -> Row:
     """Draw only the lifelines, opposite an event that occurs only in the other branch."""
     line = Line(width)
     for node, x in placed.at.items():
@@ -109,7 +111,7 @@ def _row_without_event(future: Future, placed: Columns, step: int, width: int) -
     return line.row()
 
 
-def _heading(future: Future, placed: Columns, step: int, width: int, *, ascii: bool) -> Row:
+def _heading(future: Branch, placed: Columns, step: int, width: int, *, ascii: bool) -> Row:
     line = Line(width)
     if placed.hidden:
         line.put(0, f"+ {placed.hidden}", "dim")
@@ -118,14 +120,14 @@ def _heading(future: Future, placed: Columns, step: int, width: int, *, ascii: b
     return line.row()
 
 
-def _nodes_involved(future: Future, row: DiagramRow) -> frozenset[NodeId]:
+def _nodes_involved(future: Branch, row: DiagramRow) -> frozenset[NodeId]:
     sent = [
         message_record.sent for number in row.messages if (message_record := future.story.message(number)) is not None
     ]
     return frozenset([node for one in sent for node in (one.sender, one.receiver)] + [turn.node for turn in row.turns])
 
 
-def _draw_row(future: Future, row: DiagramRow, placed: Columns, width: int, mark: str, message: int) -> Row:
+def _draw_row(future: Branch, row: DiagramRow, placed: Columns, width: int, mark: str, message: int) -> Row:
     """Draw a row. `mark` is a key of `_MARKS` or "", and `message` is the number of the selected message."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIME_CELLS].ljust(_MARK_CELL), "dim")
     whole = (time, _MARKS.get(mark, (" ", "")), *_draw_events(future.story, row, placed, width, message))
@@ -133,10 +135,10 @@ def _draw_row(future: Future, row: DiagramRow, placed: Columns, width: int, mark
 
 
 @lru_cache(maxsize=512)  # a key changes only the marks; past events never change, even in a live cluster
-def _draw_events(story: Story, row: DiagramRow, placed: Columns, width: int, message: int) -> Row:
+def _draw_events(story: RunTrace, row: DiagramRow, placed: Columns, width: int, message: int) -> Row:
     """Draw a row without its timestamp and mark."""
     line = Line(width)
-    for x in placed.seams(row.step):
+    for x in placed.partition_boundaries(row.step):
         line.put(x, "╎", "cut")
     own = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
     for node, x in placed.at.items():
@@ -159,34 +161,34 @@ def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
         isinstance(one.event, FaultBegan) or getattr(one.event, "state", "up") != "up" for one in row.happenings
     )
     line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
-    style = "bad" if is_broken_law(row) else "warn" if begins else "text"
+    style = "bad" if is_violation_row(row) else "warn" if begins else "text"
     line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.happenings)} "[: width - _GUTTER - 3], style)
 
 
 def _draw_fold(line: Line, row: DiagramRow, placed: Columns, width: int) -> None:
     first = min(placed.at.values()) + 2
-    text = labels.fitting(labels.folded(row), width - first - 5)
+    text = labels.first_fitting(labels.fold_labels(row), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
 def _draw_note(line: Line, turn: Turn, placed: Columns, width: int) -> None:
     x = placed.at.get(turn.node)
     if x is None:
-        line.put(_GUTTER + 4, f" {turn.node}: {labels.own_change(turn)[-1]} ", "text")
+        line.put(_GUTTER + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
         return
-    line.put(x, *sign_of(turn))
-    own = labels.own_change(turn)
+    line.put(x, *step_glyph(turn))
+    own = labels.state_change_labels(turn)
     role = turn.change("role")
     for texts in (own, (_PRE_VOTE,) if role is not None and role.after == "precandidate" else ()):
-        if text := labels.fitting(texts, width - x - 3):
+        if text := labels.first_fitting(texts, width - x - 3):
             line.put(x + 1, f" {text} ", "text")
             return
-        if text := labels.fitting(texts, x - _GUTTER - 2):
+        if text := labels.first_fitting(texts, x - _GUTTER - 2):
             line.put(x - len(text) - 2, f" {text} ", "text")
             return
 
 
-def sign_of(turn: Turn) -> tuple[str, str]:
+def step_glyph(turn: Turn) -> tuple[str, str]:
     """Return the glyph and style for a step's role, leader or log change, or ("", "") if there is none."""
     role = turn.change("role")
     leader = turn.change("leader")
@@ -203,7 +205,7 @@ def sign_of(turn: Turn) -> tuple[str, str]:
     return "", ""
 
 
-def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, message: int, width: int) -> None:
+def _draw_messages(line: Line, story: RunTrace, row: DiagramRow, placed: Columns, message: int, width: int) -> None:
     """Draw a row's arrows, longest first, so that shorter ones stay visible on top."""
     sent_messages = [
         message_record.sent for number in row.messages if (message_record := story.message(number)) is not None
@@ -219,12 +221,12 @@ def _draw_messages(line: Line, story: Story, row: DiagramRow, placed: Columns, m
             style = "faint"
         else:
             style = "bad" if row.kind == LOSS else "text"
-        names = labels.names(sent, late=sent.number in late)
+        names = labels.arrow_labels(sent, late=sent.number in late)
         _draw_message(
             line, sent, names, placed, style, end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind), ends=ends
         )
     for turn in row.turns:
-        sign = sign_of(turn)
+        sign = step_glyph(turn)
         if sign[0] and turn.node in placed.at:
             line.put(placed.at[turn.node], *sign)
     if len(there) < len(sent_messages):
@@ -268,10 +270,10 @@ def _draw_outcomes(line: Line, row: DiagramRow, placed: Columns, there: Sequence
     last = max(placed.at.values())
     for turn in row.turns:
         x = placed.at.get(turn.node)
-        if not sign_of(turn)[0] or x not in (min(at), max(at)):
+        if not step_glyph(turn)[0] or x not in (min(at), max(at)):
             continue
-        texts = labels.outcome(turn)
-        if x == max(at) and (text := labels.fitting(texts, width - x - 2 if x == last else placed.gap - 3)):
+        texts = labels.outcome_labels(turn)
+        if x == max(at) and (text := labels.first_fitting(texts, width - x - 2 if x == last else placed.gap - 3)):
             line.put(x + 2, text, "text")
-        elif x == min(at) and x - placed.gap > _GUTTER and (text := labels.fitting(texts, placed.gap - 3)):
+        elif x == min(at) and x - placed.gap > _GUTTER and (text := labels.first_fitting(texts, placed.gap - 3)):
             line.put(x - 1 - len(text), text, "text")

@@ -9,15 +9,15 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
-from cluster.causes.diagram import DiagramRow, counted
+from cluster.causes.diagram import DiagramRow, count_messages
 from cluster.causes.observations import effects_of
 from cluster.causes.rendering import violation_text
-from cluster.causes.sentences import changes_in_words, entries_carried
-from cluster.causes.story import Story
+from cluster.causes.sentences import describe_effects, entries_carried
+from cluster.causes.story import RunTrace
 from cluster.causes.why import turn_that_decided
 from cluster.commands import display_command
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
-from cluster.core.raft.messages import Append, Appended, Vote
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, RequestVoteResponse
 from cluster.core.raft.ready import RoleChanged
 from cluster.core.types import MS, NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
@@ -30,7 +30,7 @@ from cluster.telemetry.turns import (
     PRE_VOTE,
     REQUEST_VOTE,
     SNAPSHOT,
-    Happening,
+    ExternalEvent,
     SentMessage,
     Turn,
 )
@@ -52,39 +52,39 @@ _PROCESSES = {
 }
 
 
-def fitting(texts: Iterable[str], room: int) -> str:
+def first_fitting(texts: Iterable[str], room: int) -> str:
     """Return the first text that fits in `room` cells, or ""."""
     return next((text for text in texts if len(text) <= room), "")
 
 
-def names(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
+def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     """Return labels for a message's arrow, longest first. `late` marks a vote that arrived after the decision."""
     kind = sent.kind
     short = _SHORT.get(sent.kind, sent.kind)
     match sent.message:
-        case Vote(granted=granted, pre=True):
+        case RequestVoteResponse(granted=granted, pre=True):
             named: tuple[str, ...] = (
                 ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
             )
             return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
-        case Vote(granted=granted):
+        case RequestVoteResponse(granted=granted):
             named = ("vote: yes", "yes") if granted else ("vote: no", "no")
             return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
-        case Append(prev_index=last, entries=entries) if entries:
+        case AppendEntries(prev_index=last, entries=entries) if entries:
             held = entries_carried(sent)
             assert held is not None, "it has entries"
             which = str(held[0]) if len(entries) == 1 else f"{held[0]}–{last + len(entries)}"
             return f"{APPEND} {which}", f"Append {which}", f"AE {which}"
-        case Appended(accepted=accepted, match_index=index) if kind == APPEND_RESPONSE:
+        case AppendEntriesResponse(accepted=accepted, match_index=index) if kind == APPEND_RESPONSE:
             return (f"ack up to {index}", f"ack {index}", "ack") if accepted else (f"reject {index}", "nack")
     with_term = (f"{kind} term {sent.term}", f"{kind} t{sent.term}") if kind in (REQUEST_VOTE, PRE_VOTE) else ()
     return *with_term, kind, short
 
 
 @lru_cache(maxsize=256)
-def folded(row: DiagramRow) -> tuple[str, ...]:
+def fold_labels(row: DiagramRow) -> tuple[str, ...]:
     """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`."""
-    kinds, lost = counted(row)
+    kinds, lost = count_messages(row)
     whole = _amounts(kinds)
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
@@ -109,7 +109,7 @@ def _amounts(kinds: Counter[str]) -> list[str]:
     return found + ([f"{others - answers} others"] if others > answers else [])
 
 
-def faults_and_changes(happenings: Sequence[Happening]) -> str:
+def faults_and_changes(happenings: Sequence[ExternalEvent]) -> str:
     """Describe the faults, violations and process changes of one step: `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, list[NodeId]] = {}
@@ -132,17 +132,17 @@ def faults_and_changes(happenings: Sequence[Happening]) -> str:
     return ": ".join(part for part in ("; ".join(faults), "; ".join(changes)) if part)
 
 
-def outcome(turn: Turn) -> tuple[str, ...]:
+def outcome_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for the effects of a message on its receiver, longest first."""
     role = effects_of(turn).role
     if role is not None and role.after == "leader":
-        return changes_in_words(turn), f"leads term {role.term}"
-    return (changes_in_words(turn),)
+        return describe_effects(turn), f"leads term {role.term}"
+    return (describe_effects(turn),)
 
 
-def own_change(turn: Turn) -> tuple[str, ...]:
+def state_change_labels(turn: Turn) -> tuple[str, ...]:
     """Return labels for a state change that no message triggered, with and without its reason."""
-    change = changes_in_words(turn) or "resumes"
+    change = describe_effects(turn) or "resumes"
     role = turn.change("role")
     steps_down = role is not None and role.before == "leader"  # that text already has the reason
     reason = role_change_reason(turn)
@@ -155,9 +155,9 @@ def role_change_reason(turn: Turn) -> str:
     return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
 
 
-def vote_reason(story: Story, sent: SentMessage) -> str:
+def vote_reason(story: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
-    assert isinstance(sent.message, Vote), "only a vote response has a vote reason"
+    assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
     sender = story.sender_of(sent.number)
     votes = () if sender is None else effects_of(turn_that_decided(story, sent, sender)).votes
     causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)

@@ -11,14 +11,14 @@ from itertools import pairwise
 
 import msgspec
 
-from cluster.causes.story import Story
+from cluster.causes.story import RunTrace
 from cluster.core.types import NodeId, node_number
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import shape
 from tui.widgets.log_cells import term_style
 
 LINES = {"leader": "┃", "stale": "┃", "candidate": "╎", "paused": "‖", "dead": " ", "starting": " "}
-GAP_LEAST = 7  # cells between two lifelines
+COLUMN_GAP_MIN = 7  # cells between two lifelines
 _LEFT = 2
 _RIGHT = 15
 _RIGHT_NARROW = 5
@@ -36,7 +36,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
         return LINES.get(self.state, "│"), term_style(self.term)
 
 
-class Sides(msgspec.Struct, frozen=True):
+class PartitionSides(msgspec.Struct, frozen=True):
     """The sides of a partition that is active from step `began` up to, but not including, step `ended`."""
 
     began: int
@@ -60,9 +60,9 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
     at: dict[NodeId, int]
     gap: int
     hidden: int = 0
-    cut: Sides | None = None
+    cut: PartitionSides | None = None
 
-    def seams(self, step: int) -> list[int]:
+    def partition_boundaries(self, step: int) -> list[int]:
         """Return the x positions of the boundaries between sides, if the partition is active at `step`."""
         cut = self.cut
         if cut is None or not cut.began <= step < cut.ended:
@@ -76,7 +76,7 @@ def columns(
     width: int,
     wanted: frozenset[NodeId],
     left_out: int = 0,
-    cut: Sides | None = None,
+    cut: PartitionSides | None = None,
 ) -> Columns:
     """Lay out the columns between cell `first` and `width`.
 
@@ -85,7 +85,7 @@ def columns(
     left = first + _LEFT
     right = _RIGHT if width >= _NARROW else _RIGHT_NARROW
     room = max(1, width - left - right)
-    most = max(1, room // GAP_LEAST + 1)
+    most = max(1, room // COLUMN_GAP_MIN + 1)
     return _columns(tuple(nodes), left, room, most, wanted if len(nodes) > most else frozenset(), left_out, cut)
 
 
@@ -97,7 +97,7 @@ def _columns(
     most: int,
     wanted: frozenset[NodeId],
     left_out: int,
-    cut: Sides | None,
+    cut: PartitionSides | None,
 ) -> Columns:
     first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, node_number(node)))[:most])
     kept = [node for node in nodes if node in first]
@@ -107,7 +107,7 @@ def _columns(
     )
 
 
-def node_at_step(story: Story, node: NodeId, step: int) -> NodeAtStep:
+def node_at_step(story: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term after `step`."""
     term = int(story.value(node, "term", step) or 0)
     process = story.process(node, step)
@@ -119,12 +119,12 @@ def node_at_step(story: Story, node: NodeId, step: int) -> NodeAtStep:
     return NodeAtStep("candidate" if role == "precandidate" else role, term)
 
 
-def _term_led(story: Story, node: NodeId, step: int) -> int:
+def _term_led(story: RunTrace, node: NodeId, step: int) -> int:
     """Return the term in which a node is leader, or 0."""
     return int(story.value(node, "term", step) or 0) if story.value(node, "role", step) == "leader" else 0
 
 
-def heading(story: Story, placed: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
+def heading(story: RunTrace, placed: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
     """Return each node's name, role glyph and term, centered on its lifeline. A gap in the trace shows as `?`."""
     found = []
     in_full = placed.gap >= 16 and width - max(placed.at.values(), default=0) > _RIGHT_NARROW * 2

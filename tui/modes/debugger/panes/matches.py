@@ -5,31 +5,31 @@ from __future__ import annotations
 from functools import lru_cache
 
 from cluster.causes import lines
-from cluster.causes.patterns import Hit, hits
+from cluster.causes.patterns import Hit, find_hits
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
-from tui.modes.debugger.view import Future
+from tui.modes.debugger.view import Branch
 
 
 @lru_cache(maxsize=8)
-def found(future: Future, text: str) -> tuple[Hit, ...]:
+def find_matches(future: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(hits(future.story, lines.pattern(text), 0))
+    return tuple(find_hits(future.story, lines.parse_pattern_line(text), 0))
 
 
-def times(future: Future, text: str) -> frozenset[Micros]:
+def times(future: Branch, text: str) -> frozenset[Micros]:
     """Return the times of the matches, or an empty set for an invalid pattern."""
     try:
-        return frozenset([_time_of_hit(future, hit) for hit in found(future, text)])
+        return frozenset([_time_of_hit(future, hit) for hit in find_matches(future, text)])
     except UsageError:
         return frozenset()
 
 
-def _time_of_hit(future: Future, hit: Hit) -> Micros:
+def _time_of_hit(future: Branch, hit: Hit) -> Micros:
     story = future.story
     message_record = story.message(hit.message)
     end = None if message_record is None else message_record.taken or message_record.lost
     if end is not None:
         return end.at_us
     turns = story.at(hit.step)
-    return turns[0].at_us if turns else story.done_at(hit.step)[0].event.at_us
+    return turns[0].at_us if turns else story.events_at(hit.step)[0].event.at_us

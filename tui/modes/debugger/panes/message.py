@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.diagram import FAULT, FOLD, counted
+from cluster.causes.diagram import FAULT, FOLD, count_messages
 from cluster.causes.sentences import (
+    describe_happening,
+    describe_input,
+    describe_loss,
+    describe_sent_messages,
+    format_seconds,
     message_content,
-    reason_of_loss,
-    seconds,
-    sentence_of_happening,
-    sentences_of_sent,
-    taken,
 )
-from cluster.causes.story import Message, Story
-from cluster.core.raft.messages import Vote
+from cluster.causes.story import RunTrace, TracedMessage
+from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
 from cluster.telemetry.turns import DISK, FIELDS, FieldChange, Turn, Value
 from tui.modes.debugger.panes import labels, selection
@@ -49,10 +49,10 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         return
     if row.kind == FAULT:
         for happening in row.happenings:
-            yield from wrapped(sentence_of_happening(happening), width, "text")
+            yield from wrapped(describe_happening(happening), width, "text")
         return
     if row.kind == FOLD:
-        kinds, lost = counted(row)
+        kinds, lost = count_messages(row)
         yield from wrapped(f"expands these {len(row.inside):,} rows; esc collapses them", width, "dim", "enter ", "key")
         yield from [((f"{number:>8,}  ", "text"), (kind, "dim")) for kind, number in kinds.most_common()]
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
@@ -63,27 +63,27 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     if message_record is not None:
         yield from _delivery_rows(story, message_record, width)
     elif turn is not None:
-        yield ((taken(turn, None), "title"),)
+        yield ((describe_input(turn, None), "title"),)
     if turn is not None:
         yield from _changes_of_receiver(turn, width)
         yield from _unchanged_fields(story, turn)
 
 
-def _delivery_rows(story: Story, message_record: Message, width: int) -> Iterator[Row]:
+def _delivery_rows(story: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
     sent = message_record.sent
     maker = story.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
-    reason = f": “{labels.vote_reason(story, sent)}”" if isinstance(sent.message, Vote) else ""
+    reason = f": “{labels.vote_reason(story, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrapped(message_content(sent) + reason, width, "text", lines_max=3)
     promised = "  after a disk write" if maker is not None and maker.took == DISK else ""
-    yield from wrapped(f"{seconds(sent.at_us)}  step {sent.step}{promised}", width, "text", "sent".ljust(_LEAD))
+    yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{promised}", width, "text", "sent".ljust(_LEAD))
     if message_record.taken is not None:
         after = (message_record.taken.at_us - sent.at_us) / MS
-        text = f"{seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
+        text = f"{format_seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
         yield from wrapped(text, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
         yield from wrapped(
-            f"{seconds(message_record.lost.at_us)}  {reason_of_loss(message_record.lost)}",
+            f"{format_seconds(message_record.lost.at_us)}  {describe_loss(message_record.lost)}",
             width,
             "bad",
             "lost".ljust(_LEAD),
@@ -99,11 +99,11 @@ def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
         yield (("", ""), (f"{turn.node}: no state change", "dim"))
     for changed in changes:
         yield _change(turn, changed)
-    for text in sentences_of_sent(turn):
+    for text in describe_sent_messages(turn):
         yield from wrapped(text, width, "text", lines_max=2)
 
 
-def _unchanged_fields(story: Story, turn: Turn) -> Iterator[Row]:
+def _unchanged_fields(story: RunTrace, turn: Turn) -> Iterator[Row]:
     """Yield the fields that the step did not change. They usually fit only in the zoomed pane."""
     yield ()
     for field in FIELDS:

@@ -12,9 +12,15 @@ from typing import Final
 from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
 from cluster.causes.entries import current_configuration
 from cluster.causes.rendering import entry_range
-from cluster.causes.sentences import changes_in_words, entries_carried, group_change_in_words, reason_of_loss, taken
-from cluster.causes.story import Story
-from cluster.core.raft.messages import Appended, Install, TimeoutNow, Vote
+from cluster.causes.sentences import (
+    describe_effects,
+    describe_input,
+    describe_loss,
+    describe_membership_change,
+    entries_carried,
+)
+from cluster.causes.story import RunTrace
+from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.turns import (
@@ -41,11 +47,11 @@ _FOR_NEWCOMERS: Final = " Each row is one event; press ↓ for the next. Symbols
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the notice, the running command or the explanation, wrapped and truncated to fit."""
     row = selection.row(view, ui)
-    notice = selection.moment(ui).notice
+    notice = selection.debugger_state(ui).notice
     if view.busy:
         text = f"{view.busy} …{'  esc to cancel' * view.ends}"
     elif row is not None:
-        text = told(view.future.story, row)
+        text = explain_row(view.future.story, row)
     else:
         text = "Starting the run."
     return fit(
@@ -56,12 +62,12 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def told(story: Story, row: DiagramRow) -> str:
+def explain_row(story: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == FAULT:
         return f"{labels.faults_and_changes(row.happenings)}.{'' if row.step else _FOR_NEWCOMERS}"
     if row.kind == FOLD:
-        return f"Routine traffic (enter expands it): {labels.folded(row)[0]}. No role or vote changes."
+        return f"Routine traffic (enter expands it): {labels.fold_labels(row)[0]}. No role or vote changes."
     if row.kind == NOTE:
         return _explain_note(row)
     sent = [message_record.sent for number in row.messages if (message_record := story.message(number)) is not None]
@@ -76,16 +82,16 @@ def told(story: Story, row: DiagramRow) -> str:
         summary = f"{first.kind} from {first.sender} to {to} is lost"
         if lost.why == "down":
             return f"{summary}: {to} {'were' if len(receivers) > 1 else 'was'} down."
-        return f"{summary}: {reason_of_loss(lost)}.{_votes_still_needed(story, row, first)}"
+        return f"{summary}: {describe_loss(lost)}.{_votes_still_needed(story, row, first)}"
     if first.kind in (PRE_VOTE_RESPONSE, VOTE_RESPONSE):
         return _explain_vote_answers(story, row, sent)
     return _EXPLANATIONS.get(first.kind, _explain_other_message)(row, sent)
 
 
 @lru_cache(maxsize=64)
-def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str:
+def _votes_still_needed(story: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
     """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
-    if not isinstance(sent.message, Vote) or not sent.message.granted:
+    if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
     configuration = current_configuration(story, sent.receiver, row.last)
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
@@ -102,7 +108,7 @@ def _votes_still_needed(story: Story, row: DiagramRow, sent: SentMessage) -> str
     return f" {sent.receiver} {'would have' if sent.kind == PRE_VOTE_RESPONSE else 'has'} {counted}."
 
 
-def _votes_received(story: Story, answer: SentMessage, until: int) -> set[NodeId]:
+def _votes_received(story: RunTrace, answer: SentMessage, until: int) -> set[NodeId]:
     """Return the voters whose granted votes the receiver of `answer` has received up to step `until`."""
     taken = [story.message(turn.trigger) for turn in story.turns_of(answer.receiver, until) if turn.took == answer.kind]
     return {one.sent.sender for one in taken if one is not None and one.sent.term == answer.term and _grants(one.sent)}
@@ -113,7 +119,7 @@ def _asks_for(one: SentMessage, answer: SentMessage) -> bool:
 
 
 def _grants(sent: SentMessage) -> bool:
-    return isinstance(sent.message, Vote) and sent.message.granted
+    return isinstance(sent.message, RequestVoteResponse) and sent.message.granted
 
 
 def _joined_names(nodes: Iterable[NodeId]) -> str:
@@ -124,13 +130,13 @@ def _explain_note(row: DiagramRow) -> str:
     turn = row.turns[0]
     role = turn.change("role")
     if turn.took == WAKE:
-        return f"{taken(turn, None)}. The node must account for the pause before trusting its timers."
-    text = f"{turn.node}: {labels.own_change(turn)[0]}."
+        return f"{describe_input(turn, None)}. The node must account for the pause before trusting its timers."
+    text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
     if role is not None and role.after == "precandidate":
         began = f"{turn.node}'s election timer expires ({labels.role_change_reason(turn)})."
         return f"{began} A pre-vote comes first, so that a node that cannot win does not disrupt the cluster."
     if role is not None and role.before == "leader":
-        return f"{turn.node} {changes_in_words(turn)}. A leader cannot commit without a majority."
+        return f"{turn.node} {describe_effects(turn)}. A leader cannot commit without a majority."
     return text
 
 
@@ -151,14 +157,14 @@ def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
 
 
 @lru_cache(maxsize=64)
-def _voted_before(story: Story, row: DiagramRow, decisive: int, answer: SentMessage) -> str:
+def _voted_before(story: RunTrace, row: DiagramRow, decisive: int, answer: SentMessage) -> str:
     """List the nodes that voted for the same candidate in other rows, up to step `decisive`, or return ""."""
     here = {one.sent.sender for number in row.messages if (one := story.message(number)) is not None}
     others = _votes_received(story, answer, decisive) - here
     return _joined_names(others) if others else ""
 
 
-def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
+def _explain_vote_answers(story: RunTrace, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Describe a row of vote responses and whether they decide the election."""
     if not _grants(sent[0]):
         return _explain_rejections(story, sent)
@@ -186,7 +192,7 @@ def _explain_vote_answers(story: Story, row: DiagramRow, sent: Sequence[SentMess
     return f"{voters} {verb}: {counted}, that is a majority, so {after}.{rest}"
 
 
-def _explain_rejections(story: Story, sent: Sequence[SentMessage]) -> str:
+def _explain_rejections(story: RunTrace, sent: Sequence[SentMessage]) -> str:
     """Describe rejected vote requests, grouped by reason. Each voter is listed once, with its first reason."""
     reason_of = {one.sender: labels.vote_reason(story, one) for one in reversed(sent)}
     voters_by_reason: dict[str, list[NodeId]] = {}
@@ -219,7 +225,7 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         return f"{leader} sends a heartbeat to {receivers}. Heartbeats reset election timers."
     held = entries_carried(sent[0])
     what = entry_range(*held) if held is not None else "no entries"
-    if changes := [f"{turn.node} {text}" for turn in row.turns if (text := group_change_in_words(turn))]:
+    if changes := [f"{turn.node} {text}" for turn in row.turns if (text := describe_membership_change(turn))]:
         return f"{leader} sends {what} to {receivers}: {'; '.join(changes)}."
     return (
         f"{leader} sends {what} to {receivers}. "
@@ -232,28 +238,28 @@ def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     receivers = _joined_names(one.receiver for one in sent)
     several = len({one.sender for one in sent}) > 1
     match sent[0].message:
-        case Appended(accepted=False):
+        case AppendEntriesResponse(accepted=False):
             lacks = "their logs lack" if several else "its log lacks"
             text = (
                 f"{senders} reject{'s' * (not several)} the append: {lacks} the preceding entry. "
                 f"{receivers} will send earlier entries"
             )
-        case Appended(match_index=index) if sent[0].kind == APPEND_RESPONSE:
+        case AppendEntriesResponse(match_index=index) if sent[0].kind == APPEND_RESPONSE:
             text = f"{senders} {'acknowledge' if several else 'acknowledges'} entries up to {index} to {receivers}"
-        case Appended():
+        case AppendEntriesResponse():
             text = (
                 f"{senders} respond{'s' * (not several)} to {receivers}'s heartbeat. "
                 "A leader needs a majority of responses to keep leading"
             )
         case TimeoutNow():
             text = f"{senders} transfers leadership to {receivers}, which need not wait for its election timeout"
-        case Install():
+        case InstallSnapshot():
             text = f"{senders} sends a snapshot to {receivers}: the missing entries were compacted from {senders}'s log"
         case _ if sent[0].kind == GOSSIP:
             text = f"{senders} gossips its view of the nodes to {receivers}. Elections do not depend on gossip"
         case _:
-            text = f"{senders} to {receivers}: {labels.names(sent[0])[0]}"
-    changes = [f"{turn.node} {change}" for turn in row.turns if (change := changes_in_words(turn))]
+            text = f"{senders} to {receivers}: {labels.arrow_labels(sent[0])[0]}"
+    changes = [f"{turn.node} {change}" for turn in row.turns if (change := describe_effects(turn))]
     return ". ".join([text, *(["; ".join(changes)] if changes else [])]) + "."
 
 

@@ -8,5 +8,5 @@ from tui.state import Row, UiState
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    both = aligned.sides(view, ui)
-    return diagram.side(view, ui, both, 1, width, height) if both is not None else []
+    both = aligned.compared_branches(view, ui)
+    return diagram.render_comparison_side(view, ui, both, 1, width, height) if both is not None else []

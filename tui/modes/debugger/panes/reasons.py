@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.diagram import FOLD, is_broken_law, starts
+from cluster.causes.diagram import FOLD, is_first_start, is_violation_row
 from tui.modes.debugger.panes import related, selection
 from tui.modes.debugger.view import DebugView
 from tui.state import Row, UiState
@@ -21,8 +21,8 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the causes, newest first, giving the selected entry the most room."""
     entries = _causes(view, ui) if view.reasons or not view.asked else _answer(view)
     if not entries:
-        return fit(wrapped(without_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
-    at = min(selection.moment(ui).reason, len(entries) - 1)
+        return fit(wrapped(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
+    at = min(selection.debugger_state(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.asked, "accent"),)] if view.asked else []
     focus = 0
     for place, (lead, text) in enumerate(entries):
@@ -37,14 +37,14 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(_rows_from(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
 
 
-def without_causes(view: DebugView, ui: UiState) -> str:
+def explain_missing_causes(view: DebugView, ui: UiState) -> str:
     """Explain why the selected row has no causes, and what to press next."""
     row = selection.row(view, ui)
     if row is not None and row.kind == FOLD:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
-    if row is not None and is_broken_law(row):
+    if row is not None and is_violation_row(row):
         return "A checker reported an invariant violation. Press w to see its causes."
-    began = row is None or all(map(starts, row.happenings))
+    began = row is None or all(map(is_first_start, row.happenings))
     what = (
         "The processes start here, so there is no earlier cause."
         if began
@@ -55,7 +55,7 @@ def without_causes(view: DebugView, ui: UiState) -> str:
 
 def _causes(view: DebugView, ui: UiState) -> list[tuple[str, str]]:
     """Return the step label and the text of each cause."""
-    return [(f"{reason.step:>{_STEP - 2}} ", reason.text) for reason in related.listed(view, ui)]
+    return [(f"{reason.step:>{_STEP - 2}} ", reason.text) for reason in related.why_entries(view, ui)]
 
 
 def _answer(view: DebugView) -> list[tuple[str, str]]:

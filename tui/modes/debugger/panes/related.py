@@ -7,14 +7,14 @@ from functools import lru_cache
 from itertools import islice
 
 from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
-from cluster.causes.reasons import Reason, reasons_of
-from cluster.causes.story import Story
-from cluster.causes.why import cause as one_step_back
+from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.story import RunTrace
+from cluster.causes.why import direct_cause as one_step_back
 from cluster.causes.why import turn_that_caused, why_message, why_turn
 from cluster.core.raft.ready import Persisted
 from cluster.telemetry.turns import PRE_VOTE_RESPONSE, VOTE_RESPONSE, Turn
 from tui.modes.debugger.panes import selection
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 _ROWS_MAX = 40  # rows after a fold or a fault to search for effects
@@ -27,18 +27,18 @@ def reasons(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     return () if row is None else _causes_of_row(view.future, row, selection.message(view, ui))
 
 
-def listed(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
+def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the entries of the WHY pane: the steps in the last command's output, else the selected row's causes."""
     return view.reasons or (reasons(view, ui) if not view.asked else ())
 
 
 @lru_cache(maxsize=8)
-def _causes_of_message(story: Story, message: int, step: int, node: str) -> tuple[Reason, ...]:
+def _causes_of_message(story: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
     turn = next((turn for turn in story.at(step) if turn.node == node and message in (0, turn.trigger)), None)
-    return reasons_of(why_turn(story, turn) if turn is not None else why_message(story, message))
+    return render_reasons(why_turn(story, turn) if turn is not None else why_message(story, message))
 
 
-def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reason, ...]:
+def _causes_of_row(future: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
     if row.kind in (FAULT, FOLD):
         return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
@@ -50,10 +50,10 @@ def _causes_of_row(future: Future, row: DiagramRow, message: int) -> tuple[Reaso
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
     """Find the first later row that was caused by the selected fold, and return its latest cause in the fold."""
     fold = selection.row(view, ui)
-    here = selection.place(view, ui)
+    here = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
     held = {number for one in fold.inside for number in one.messages}
-    for row in selection.rows_of(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
+    for row in selection.visible_rows(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
         taken = selection.turn(row, 0)
         if taken is not None:
             message = taken.trigger
@@ -72,7 +72,7 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
     turn = None if row is None or row.kind in (FAULT, FOLD, LOSS) else selection.turn(row, selection.message(view, ui))
     if turn is not None:
         claim = one_step_back(view.future.story, turn)
-        return None if claim is None else reasons_of([claim])[0]
+        return None if claim is None else render_reasons([claim])[0]
     here = selection.step(view, ui)
     message = selection.message(view, ui)
     return next((reason for reason in reasons(view, ui)[1:] if reason.step < here and reason.message != message), None)
@@ -81,18 +81,20 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the causes of the selection."""
     future = view.future
-    opened = selection.moment(ui).opened
+    opened = selection.debugger_state(ui).opened
     chain = reasons(view, ui)
-    places = [selection.place_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in chain]
+    places = [
+        selection.row_index_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in chain
+    ]
     for one in chain[1:]:
-        place = selection.place_of_message(future, opened, one.message)
-        places.append(selection.place_of_step(future, opened, one.step) if place is None else place)
-    return frozenset([place for place in places if place is not None]) - {selection.place(view, ui)}
+        place = selection.row_index_of_message(future, opened, one.message)
+        places.append(selection.row_index_of_step(future, opened, one.step) if place is None else place)
+    return frozenset([place for place in places if place is not None]) - {selection.selected_index(view, ui)}
 
 
-def _request_for_vote(story: Story, message: int) -> int:
+def _request_for_vote(story: RunTrace, message: int) -> int:
     """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
-    turn = story.taken(message) if message else None
+    turn = story.handler_of(message) if message else None
     if turn is None or turn.took not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
     voter = turn_that_caused(story, turn)
@@ -107,20 +109,20 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
     """
     row = selection.row(view, ui)
     if row is not None and row.kind == FAULT:
-        return _effects_of_fault(view.future, selection.moment(ui).opened, selection.place(view, ui))
+        return _effects_of_fault(view.future, selection.debugger_state(ui).opened, selection.selected_index(view, ui))
     turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
     if turn is None:
         return frozenset()
     places = [
-        selection.place_of_message(view.future, selection.moment(ui).opened, number)
-        for number in sent_because(view.future.story, turn)
+        selection.row_index_of_message(view.future, selection.debugger_state(ui).opened, number)
+        for number in messages_sent_by(view.future.story, turn)
     ]
     return frozenset([place for place in places if place is not None])
 
 
 @lru_cache(maxsize=8)
-def _effects_of_fault(future: Future, opened: selection.Opened, place: int) -> frozenset[int]:
-    rows = selection.shown(future, opened)
+def _effects_of_fault(future: Branch, opened: selection.Opened, place: int) -> frozenset[int]:
+    rows = selection.expand_folds(future, opened)
     later = enumerate(rows[place + 1 : place + 1 + _ROWS_MAX], place + 1)
     steps = range(rows[place].step, rows[place].last + 1)
     return frozenset(
@@ -132,7 +134,7 @@ def _effects_of_fault(future: Future, opened: selection.Opened, place: int) -> f
     )
 
 
-def sent_because(story: Story, turn: Turn) -> Iterator[int]:
+def messages_sent_by(story: RunTrace, turn: Turn) -> Iterator[int]:
     """Yield the numbers of the messages that a step sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     if turn.writes:

@@ -13,18 +13,18 @@ from operator import attrgetter
 
 import msgspec
 
-from cluster.causes.diagram import FOLD, TOGETHER_US, DiagramRow
-from cluster.causes.sentences import changes_in_words
+from cluster.causes.diagram import FOLD, ROW_SPAN_MAX_US, DiagramRow
+from cluster.causes.sentences import describe_effects
 from cluster.core.types import Micros
 from cluster.telemetry.turns import Turn
 from tui.modes.debugger.state import DebuggerState
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
 Opened = tuple[int, ...]
 
 
-class Places(msgspec.Struct, frozen=True, eq=False):
+class RowIndex(msgspec.Struct, frozen=True, eq=False):
     """Indexes of the visible rows by message number and by step, and the collapsed folds by row index."""
 
     of_message: dict[int, int]
@@ -33,7 +33,7 @@ class Places(msgspec.Struct, frozen=True, eq=False):
 
 
 @lru_cache(maxsize=8)
-def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
+def expand_folds(future: Branch, opened: Opened) -> tuple[DiagramRow, ...]:
     """Return the visible rows, with each expanded fold replaced by its contents."""
     return tuple(
         [one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
@@ -41,10 +41,10 @@ def shown(future: Future, opened: Opened) -> tuple[DiagramRow, ...]:
 
 
 @lru_cache(maxsize=8)
-def places(future: Future, opened: Opened) -> Places:
+def index_rows(future: Branch, opened: Opened) -> RowIndex:
     """Index the visible rows. Skip the contents of folds, because a live cluster keeps extending the last one."""
-    found = Places({}, {}, {})
-    for place, row in enumerate(shown(future, opened)):
+    found = RowIndex({}, {}, {})
+    for place, row in enumerate(expand_folds(future, opened)):
         if row.kind == FOLD:
             found.folds[place] = row
             continue
@@ -56,9 +56,9 @@ def places(future: Future, opened: Opened) -> Places:
     return found
 
 
-def place_of_message(future: Future, opened: Opened, message: int) -> int | None:
+def row_index_of_message(future: Branch, opened: Opened, message: int) -> int | None:
     """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
-    known = places(future, opened)
+    known = index_rows(future, opened)
     record = future.story.message(message)
     if record is None or message in known.of_message:
         return known.of_message.get(message)
@@ -66,44 +66,44 @@ def place_of_message(future: Future, opened: Opened, message: int) -> int | None
     return None if end is None else _place_of_fold(known, end.step, lambda row: message in row.messages)
 
 
-def place_of_step(future: Future, opened: Opened, step: int) -> int | None:
+def row_index_of_step(future: Branch, opened: Opened, step: int) -> int | None:
     """Return the index of the row that shows a step, or None."""
-    known = places(future, opened)
+    known = index_rows(future, opened)
     if step in known.of_step:
         return known.of_step[step]
     return _place_of_fold(known, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
 
 
-def _place_of_fold(known: Places, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
+def _place_of_fold(known: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
     """Return the index of the fold that contains a row for which `shows` is true, or None.
 
     A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
     """
     for place, fold in known.folds.items():
         begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
-        near = takewhile(lambda row: begun[-1].at_us - row.at_us <= TOGETHER_US, reversed(begun))  # noqa: B023 - consumed below
+        near = takewhile(lambda row: begun[-1].at_us - row.at_us <= ROW_SPAN_MAX_US, reversed(begun))  # noqa: B023 - consumed below
         if any(map(shows, near)):
             return place
     return None
 
 
-def moment(ui: UiState) -> DebuggerState:
+def debugger_state(ui: UiState) -> DebuggerState:
     return ui.of(DebuggerState)
 
 
-def rows_of(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
-    return shown(view.future, moment(ui).opened)
+def visible_rows(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
+    return expand_folds(view.future, debugger_state(ui).opened)
 
 
-def place(view: DebugView, ui: UiState) -> int:
+def selected_index(view: DebugView, ui: UiState) -> int:
     """Return the index of the selected row, clamped to the visible rows."""
-    return min(max(0, moment(ui).row), max(0, len(rows_of(view, ui)) - 1))
+    return min(max(0, debugger_state(ui).row), max(0, len(visible_rows(view, ui)) - 1))
 
 
 def row(view: DebugView, ui: UiState) -> DiagramRow | None:
     """Return the selected row, or None if the run has no rows yet."""
-    rows = rows_of(view, ui)
-    return rows[place(view, ui)] if rows else None
+    rows = visible_rows(view, ui)
+    return rows[selected_index(view, ui)] if rows else None
 
 
 def turn(found: DiagramRow, message: int) -> Turn | None:
@@ -114,7 +114,7 @@ def turn(found: DiagramRow, message: int) -> Turn | None:
 
 
 def _importance_of_turn(one: Turn) -> int:
-    return 3 * (one.change("role") is not None) + 2 * (one.cut is not None) + bool(changes_in_words(one))
+    return 3 * (one.change("role") is not None) + 2 * (one.cut is not None) + bool(describe_effects(one))
 
 
 def message(view: DebugView, ui: UiState) -> int:
@@ -122,8 +122,8 @@ def message(view: DebugView, ui: UiState) -> int:
     found = row(view, ui)
     if found is None or not found.messages:
         return 0
-    if moment(ui).message in found.messages:
-        return moment(ui).message
+    if debugger_state(ui).message in found.messages:
+        return debugger_state(ui).message
     taken = turn(found, 0)
     return found.messages[0] if taken is None else taken.trigger
 
@@ -131,8 +131,8 @@ def message(view: DebugView, ui: UiState) -> int:
 def step(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected step. The screen shows the state after that step."""
     found = row(view, ui)
-    if found is None or moment(ui).step:
-        return moment(ui).step
+    if found is None or debugger_state(ui).step:
+        return debugger_state(ui).step
     taken = turn(found, message(view, ui))
     return found.last if taken is None or found.kind == FOLD else taken.step
 
@@ -142,7 +142,7 @@ def at_us(view: DebugView, ui: UiState) -> Micros:
     return view.future.at_us(min(step(view, ui), view.future.steps))
 
 
-def moment_at_step(future: Future, now: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
+def select_step(future: Branch, now: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
     """Return the UI state that selects a step or message, expanding its fold if necessary."""
     opened = now.opened
     exact = to_step
@@ -152,17 +152,17 @@ def moment_at_step(future: Future, now: DebuggerState, to_step: int, to_message:
         if row.kind == FOLD and row.step not in opened and _fold_contains(row, to_step, to_message):
             opened = (*opened, row.step)
             break
-    place = place_of_message(future, opened, to_message)
+    place = row_index_of_message(future, opened, to_message)
     if place is None:
-        place = place_of_step(future, opened, to_step) or 0
-    rows = shown(future, opened)
+        place = row_index_of_step(future, opened, to_step) or 0
+    rows = expand_folds(future, opened)
     taken = [turn.trigger for turn in rows[place].turns if turn.step == to_step] if rows and not to_message else []
     return msgspec.structs.replace(
         now, row=place, message=taken[0] if taken else to_message, opened=opened, step=exact * (exact != to_step)
     )
 
 
-def _last_shown(future: Future, step: int) -> int:
+def _last_shown(future: Branch, step: int) -> int:
     """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
     for row in future.rows:

@@ -18,28 +18,28 @@ from cluster.core.raft.ready import MembershipChanged
 from cluster.core.types import NodeId
 from cluster.telemetry.events import FaultBegan, FaultEnded
 from tui.modes.debugger.panes import lifelines, selection
-from tui.modes.debugger.panes.lifelines import Columns, Sides
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.panes.lifelines import Columns, PartitionSides
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import UiState
 
-ALL_UP_TO: Final = 9  # with more nodes than this, only voters are shown by default
+SHOW_ALL_NODES_MAX: Final = 9  # with more nodes than this, only voters are shown by default
 _NEVER: Final = 1 << 62
 
 
 def only_voters(view: DebugView, ui: UiState) -> bool:
     """Return whether non-voters are hidden."""
-    wanted = selection.moment(ui).voters
-    return len(view.future.nodes) > ALL_UP_TO if wanted is None else wanted
+    wanted = selection.debugger_state(ui).voters
+    return len(view.future.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
 
 
-def shown_at_first(future: Future) -> tuple[NodeId, ...]:
+def default_nodes(future: Branch) -> tuple[NodeId, ...]:
     """Return the nodes that are shown by default."""
-    voting = voters(future) if len(future.nodes) > ALL_UP_TO else frozenset()
+    voting = voters(future) if len(future.nodes) > SHOW_ALL_NODES_MAX else frozenset()
     return tuple([node for node in future.nodes if node in voting]) or future.nodes
 
 
 def columns(
-    view: DebugView, ui: UiState, future: Future, first: int, width: int, involved: frozenset[NodeId]
+    view: DebugView, ui: UiState, future: Branch, first: int, width: int, involved: frozenset[NodeId]
 ) -> Columns:
     """Lay out the visible nodes between cell `first` and `width`. `involved` holds the nodes of the selected row."""
     shown = future.nodes
@@ -51,15 +51,15 @@ def columns(
     return lifelines.columns(shown, first, width, involved, len(future.nodes) - len(shown), cut)
 
 
-def sides(view: DebugView, ui: UiState, future: Future) -> Sides | None:
+def sides(view: DebugView, ui: UiState, future: Branch) -> PartitionSides | None:
     """Return the partition by which columns are sorted, or None if they are sorted by number."""
-    found = cuts(future) if selection.moment(ui).by_side else ()
+    found = partitions(future) if selection.debugger_state(ui).by_side else ()
     step = selection.step(view, ui)
     return next((cut for cut in reversed(found) if cut.began <= step), found[0] if found else None)
 
 
 @lru_cache(maxsize=4)
-def voters(future: Future) -> frozenset[NodeId]:
+def voters(future: Branch) -> frozenset[NodeId]:
     """Return every node that was a voter in any reported membership."""
     groups = [
         report.membership
@@ -71,13 +71,13 @@ def voters(future: Future) -> frozenset[NodeId]:
 
 
 @lru_cache(maxsize=4)
-def cuts(future: Future) -> tuple[Sides, ...]:
+def partitions(future: Branch) -> tuple[PartitionSides, ...]:
     """Return the partitions that have distinct sides, oldest first."""
-    happenings = future.story.happenings
+    happenings = future.story.events
     ends = {one.event.id: one.step for one in happenings if isinstance(one.event, FaultEnded)}
     return tuple(
         [
-            Sides(one.step, ends.get(one.event.id, _NEVER), parts)
+            PartitionSides(one.step, ends.get(one.event.id, _NEVER), parts)
             for one in happenings
             if isinstance(one.event, FaultBegan) and (parts := _sides(one.event.text, future.nodes))
         ]

@@ -24,7 +24,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (which, "dim")]
     search = list[Span]()
     futures = list[Span]()
-    found = selection.moment(ui).found
+    found = selection.debugger_state(ui).found
     if ui.filter:
         search = [("   search ", "dim"), (ui.filter, "accent"), (f" {found}" if found else "", "text")]
     if len(view.futures) > 1:

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 from cluster.telemetry.events import FaultBegan, ProcessChanged
 from tui.modes.debugger.panes import lifelines, matches, selection
-from tui.modes.debugger.view import DebugView, Future
+from tui.modes.debugger.view import Branch, DebugView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit
 from tui.widgets.log_cells import term_style
@@ -32,11 +32,11 @@ def _cell(at_us: int, length_us: int, cells: int) -> int:
 
 
 @lru_cache(maxsize=8)
-def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...]:
+def _line_of_leaders(future: Branch, cells: int, search: str) -> tuple[Span, ...]:
     """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
     story = future.story
     steps = {turn.step: turn.at_us for turn in story.changes("role")}
-    steps |= {one.step: one.event.at_us for one in story.happenings if isinstance(one.event, ProcessChanged)}
+    steps |= {one.step: one.event.at_us for one in story.events if isinstance(one.event, ProcessChanged)}
     leads = [(steps[step], _highest_term_led(future, step)) for step in sorted(steps)]
     line: list[Span] = [("▒", "warn")] * cells
     spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (future.length_us, 0)])]
@@ -48,13 +48,13 @@ def _line_of_leaders(future: Future, cells: int, search: str) -> tuple[Span, ...
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
             line[min(cells - 1, _cell(at_us, future.length_us, cells) + 1)] = (str(term % 10), term_style(term))
-    begun = [one.event.at_us for one in story.happenings if isinstance(one.event, FaultBegan)]
+    begun = [one.event.at_us for one in story.events if isinstance(one.event, FaultBegan)]
     for at_us in matches.times(future, search) if search else begun:
         line[_cell(at_us, future.length_us, cells)] = ("┼", "title")
     return tuple(line)
 
 
-def _highest_term_led(future: Future, step: int) -> int:
+def _highest_term_led(future: Branch, step: int) -> int:
     """Return the highest term that has a leader at `step`, or 0."""
     nodes = (lifelines.node_at_step(future.story, node, step) for node in future.nodes)
     return max((node.term for node in nodes if node.state == "leader"), default=0)

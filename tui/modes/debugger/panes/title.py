@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.sentences import seconds
+from cluster.causes.sentences import format_seconds
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView
@@ -18,7 +18,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, omitting the parts that do not fit."""
     state = ui.of(DebuggerState)
     future = view.future
-    at = seconds(selection.at_us(view, ui)) if future.rows else ""
+    at = format_seconds(selection.at_us(view, ui)) if future.rows else ""
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
         [(f"step {selection.step(view, ui):,}", "title"), (f" of {future.steps:,}" if future.over else " …", "dim")],

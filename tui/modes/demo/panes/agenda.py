@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import count, fit
 LEAD = "   "
 
 
-def listed(demo: DemoState, width: int, height: int) -> list[Row]:
+def agenda_rows(demo: DemoState, width: int, height: int) -> list[Row]:
     """Render as many agenda entries as fit around the selected one."""
     minutes = len(demo.stops) * demo.each_s // 60
     head = f"{count(len(demo.stops), 'incident')} in {count(minutes, 'minute')}; {clock(demo.gone_s)} elapsed"

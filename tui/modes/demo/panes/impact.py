@@ -14,8 +14,8 @@ from pathlib import PurePath
 import msgspec
 
 from scenarios.card.demo import LargeNumber
-from scenarios.watch.demo import number_of
-from scenarios.watch.differences import rank_of, rank_of_cell, text_of
+from scenarios.watch.demo import headline_number
+from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.demo.panes.numerals import large
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES, run_state_text
@@ -29,7 +29,7 @@ _OPPOSITE_OF_TEST = {">": "at most", ">=": "below", "<": "at least", "<=": "abov
 LINES = 7  # heading, five lines of digits, caption
 
 
-class Harm(msgspec.Struct, frozen=True):
+class Impact(msgspec.Struct, frozen=True):
     """An impact number with its caption (`of`) and style."""
 
     number: int
@@ -37,45 +37,47 @@ class Harm(msgspec.Struct, frozen=True):
     style: str
 
 
-def harm_of(run: RunView, wanted: LargeNumber | None = None) -> Harm | None:
+def impact_of(run: RunView, wanted: LargeNumber | None = None) -> Impact | None:
     """Return the run's impact, or None if there is nothing to count yet. `wanted` is the spec's demo counter."""
     if wanted is not None:
-        number = number_of(run, wanted) if run.went_ns else None
+        number = headline_number(run, wanted) if run.went_ns else None
         style = VERDICT_STYLES[run.outcome.verdict] if run.outcome is not None else "text"
-        return None if number is None else Harm(number, wanted.title, style)
+        return None if number is None else Impact(number, wanted.title, style)
     if run.outcome is not None:
         found = run.outcome.violations.count
-        return Harm(found, f"violation{'' if found == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict])
+        return Impact(found, f"violation{'' if found == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict])
     return _impact_from_counters(run) or _impact_from_rows(run) if run.went_ns else None
 
 
-def _impact_from_counters(run: RunView) -> Harm | None:
+def _impact_from_counters(run: RunView) -> Impact | None:
     """Return the first whole-number counter that has a `bad` condition."""
     for counter, cell in zip(run.view.counter, run.counters, strict=True):
-        found = _WHOLE_NUMBER.match(text_of(cell.compared))
+        found = _WHOLE_NUMBER.match(format_cell(cell.compared))
         if counter.bad and found is not None:
             style = "warn" if rank_of(counter, cell.compared) < 0 else "text"
-            return Harm(
-                int(found["number"]), f"{found['unit'] and '% '}{counter.title} ({right_values(counter.bad)})", style
+            return Impact(
+                int(found["number"]),
+                f"{found['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
+                style,
             )
     return None
 
 
-def right_values(bad: str) -> str:
+def describe_allowed_values(bad: str) -> str:
     """Describe the values that a `bad` condition allows: "> 10" becomes "at most 10"."""
     operator = bad[: len(bad) - len(bad.lstrip("<>=!"))]
     return f"{_OPPOSITE_OF_TEST[operator]} {bad[len(operator) :].strip()}"
 
 
-def _impact_from_rows(run: RunView) -> Harm | None:
+def _impact_from_rows(run: RunView) -> Impact | None:
     tested = [i for i, column in enumerate(run.view.column) if (column.bad or column.same_as) and not column.strip]
     if not (tested and run.rows):
         return None
     affected = sum(any(rank_of_cell(run, name, i) < 0 for i in tested) for name in run.rows)
-    return Harm(affected, f"of {len(run.rows)} {run.view.title or 'rows'} affected", "warn" if affected else "text")
+    return Impact(affected, f"of {len(run.rows)} {run.view.title or 'rows'} affected", "warn" if affected else "text")
 
 
-def recorded(run_dir: str) -> str:
+def recording_label(run_dir: str) -> str:
     """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
     found = _TIME_OF_RUN.match(PurePath(run_dir).name)
     if found is None or not 1 <= int(found[1]) <= len(_MONTHS):
@@ -92,7 +94,7 @@ def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
     elif run is not None and run.phase == "running" and not run.lost:
         status, style = ("FROZEN", "warn") if run.stood_ns else ("running", style)  # omit the elapsed time
     wanted = view.card.demo.counter if view.card is not None and view.card.demo is not None else None
-    found = harm_of(run, wanted) if run is not None else None
+    found = impact_of(run, wanted) if run is not None else None
     heading: list[Span] = [(f"{NAMES[side]}  ", "heading"), (status, style)]
     if found is None:
         return [heading, *([] for _ in range(LINES - 1))]

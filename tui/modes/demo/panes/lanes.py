@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from scenarios.watch.run_view import FaultSeen, ProcessSeen, RunView
-from tui.modes.incidents.panes.fault_text import fault_as_order, short_fault_name
-from tui.modes.incidents.panes.timeline import Scale, course_cells, horizon_ns, merge_typed_words
+from tui.modes.incidents.panes.fault_text import fault_as_command, short_fault_name
+from tui.modes.incidents.panes.timeline import Scale, horizon_ns, lane_cells, merge_typed_words
 from tui.modes.incidents.process_order import ordered_processes
 from tui.state import Span
 from tui.widgets.drawing.spans import count, duration, width_of
@@ -33,7 +33,7 @@ def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
     scale = Scale(run, width - LABEL_CELLS, horizon)
     group: dict[str, list[FaultSeen]] = {}
     for fault in merge_typed_words(run.faults):
-        group.setdefault(fault_as_order(run, fault), []).append(fault)
+        group.setdefault(fault_as_command(run, fault), []).append(fault)
     lines = [_fault_lane(label, faults, scale) for label, faults in [*group.items()][-FAULTS_MAX:]]
     readers = (
         {member.name for member in run.opened.processes if member.app.endswith("dump")}
@@ -46,7 +46,7 @@ def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
     shown = room if len(ordered) <= room else max(0, room - 1)
     chosen = sorted(ordered, key=lambda process: _rank(run, process))[:shown]
     lines += [
-        [*_label(process.name, "title"), *course_cells(run, process, scale)] for process in ordered if process in chosen
+        [*_label(process.name, "title"), *lane_cells(run, process, scale)] for process in ordered if process in chosen
     ]
     if len(chosen) < len(ordered):
         lines.append([(f"and {count(len(ordered) - len(chosen), 'more process', 'more processes')}", "dim")])

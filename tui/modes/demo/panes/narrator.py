@@ -6,10 +6,10 @@ The text follows the records and the verdict. An inconclusive run is reported as
 from __future__ import annotations
 
 from scenarios.records.outcome import variant_name
-from scenarios.watch.demo import sentence_of
-from tui.modes.demo.panes.steps import after_broken, on_stage
+from scenarios.watch.demo import current_caption
+from tui.modes.demo.panes.steps import after_broken, visible_view
 from tui.modes.demo.state import DemoState
-from tui.modes.incidents.panes.narrator import Sentence, going
+from tui.modes.incidents.panes.narrator import Sentence, describe_progress
 from tui.modes.incidents.view import EXPECTED, SIDES, IncidentView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, fit, wrapped
@@ -20,7 +20,7 @@ _LINES_MAX = 2
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the narration in at most two rows."""
-    text, style = _sentence(on_stage(view, ui), ui)
+    text, style = _sentence(visible_view(view, ui), ui)
     return fit(
         wrapped(text, width - 4, style, "   ", lines_max=max(1, min(_LINES_MAX, height))), width, height, ascii=ui.ascii
     )
@@ -56,13 +56,19 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     if run is None:
         return "The run is starting.", "dim"
     scripted = (
-        sentence_of(run, view.card.demo, view.card.rule) if view.card is not None and view.card.demo is not None else ""
+        current_caption(run, view.card.demo, view.card.rule)
+        if view.card is not None and view.card.demo is not None
+        else ""
     )
     if scripted and (run.outcome is None or run.outcome.verdict == EXPECTED[side]) and not run.lost:
         return scripted, "title"
     if not run.over:
         no_active_fault = side == "canonical" and run.phase == "running" and all(fault.ended_ns for fault in run.faults)
-        return ("The same scenario, with the fix applied.", "text") if no_active_fault else going(view, side, run)
+        return (
+            ("The same scenario, with the fix applied.", "text")
+            if no_active_fault
+            else describe_progress(view, side, run)
+        )
     if run.outcome is None:
         return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
     verdict = run.outcome.verdict

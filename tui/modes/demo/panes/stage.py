@@ -9,10 +9,10 @@ from collections.abc import Callable, Sequence
 from itertools import chain, zip_longest
 
 from scenarios.card.questions import Answer, letter_of
-from tui.modes.demo.panes.agenda import listed
+from tui.modes.demo.panes.agenda import agenda_rows
 from tui.modes.demo.panes.impact import LINES, side_lines
 from tui.modes.demo.panes.lanes import lanes
-from tui.modes.demo.panes.steps import on_stage
+from tui.modes.demo.panes.steps import visible_view
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.run_panel import drawing
 from tui.modes.incidents.panes.timeline import LANE_SYMBOLS, legend
@@ -32,10 +32,10 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the current step, or the agenda if it is open."""
     state = ui.of(DemoState)
     if state.chosen >= 0:
-        return fit(listed(state, width, height), width, height, ascii=ui.ascii)
+        return fit(agenda_rows(state, width, height), width, height, ascii=ui.ascii)
     if not state.stops or view.card is None or view.card.slug != state.slug:
         return fit([[], [(" " * MARGIN, ""), ("Loading the next incident.", "dim")]], width, height)
-    return fit(_STEPS[state.step](on_stage(view, ui), view.card, ui, width, height), width, height, ascii=ui.ascii)
+    return fit(_STEPS[state.step](visible_view(view, ui), view.card, ui, width, height), width, height, ascii=ui.ascii)
 
 
 def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:

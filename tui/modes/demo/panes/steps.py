@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tui.modes.demo.panes.impact import recorded
+from tui.modes.demo.panes.impact import recording_label
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
@@ -30,7 +30,7 @@ _NEXT_STEP_TEXTS = {
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording date if there is one."""
     state = ui.of(DemoState)
-    view = on_stage(view, ui)
+    view = visible_view(view, ui)
     now = state.step if state.stops else ""
     steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in DemoState.STEPS]
     old = "" if now == DemoState.STEPS[0] else _date_if_recorded(view)
@@ -40,7 +40,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (old, "warn")]], width, height, ascii=ui.ascii)
 
 
-def on_stage(view: IncidentView, ui: UiState) -> IncidentView:
+def visible_view(view: IncidentView, ui: UiState) -> IncidentView:
     """Return the view without its runs while they are being stopped, so that their aborted results stay hidden."""
     return replace(view, runs={}) if ui.of(DemoState).clears else view
 
@@ -49,9 +49,9 @@ def _date_if_recorded(view: IncidentView) -> str:
     """Return the recording label if a displayed run is from an earlier session, else ""."""
     return next(
         (
-            recorded(run.opened.run_dir)
+            recording_label(run.opened.run_dir)
             for side, run in view.runs.items()
-            if run.opened is not None and view.earlier(side)
+            if run.opened is not None and view.is_from_earlier_session(side)
         ),
         "",
     )
@@ -59,7 +59,7 @@ def _date_if_recorded(view: IncidentView) -> str:
 
 def next_row(view: IncidentView, ui: UiState) -> Row:
     """Render the status row: what `n` shows next, and whether it is ready."""
-    view = on_stage(view, ui)
+    view = visible_view(view, ui)
     demo = ui.of(DemoState)
     if not demo.stops:
         return ()
@@ -79,7 +79,7 @@ def _readiness(view: IncidentView, demo: DemoState) -> Span:
         return _end_of_present_run(view, demo.step)
     coming = next((side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), "")
     run = view.runs.get(coming)
-    if not coming or (run is not None and run.went_ns and not view.earlier(coming)):
+    if not coming or (run is not None and run.went_ns and not view.is_from_earlier_session(coming)):
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"

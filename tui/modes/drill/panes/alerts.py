@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import chain
 
-from tui.modes.drill.panes.marks import minutes, scrolled
+from tui.modes.drill.panes.marks import format_minutes, scrolled
 from tui.modes.drill.view import DrillView, Hint, Page
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrapped
@@ -41,10 +41,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _newest_page(view: DrillView, newest: Page) -> Row:
     """Render the newest alert's heading and status. Acknowledging the first page also covers the later ones."""
-    ago = f"   {minutes(view.now_s - newest.at_s)} ago, batch {newest.batch}"
+    ago = f"   {format_minutes(view.now_s - newest.at_s)} ago, batch {newest.batch}"
     if view.taken_s is None:
         return (" ▲ ", "bad"), (newest.name, "bad"), (ago, "dim"), ("   press a to ack", "key")
-    last_scored = next((batch for batch in reversed(view.over) if batch.state != "strained"), None)
+    last_scored = next((batch for batch in reversed(view.completed_batches) if batch.state != "strained"), None)
     if last_scored is not None and last_scored.state == "clean" and last_scored.number > newest.batch:
         return (
             (" ✓ ", "good"),
@@ -57,7 +57,7 @@ def _newest_page(view: DrillView, newest: Page) -> Row:
         (" ▲ ", "bad"),
         (newest.name, "bad"),
         (ago, "dim"),
-        (f"   {which} after {minutes(view.taken_s - view.pages[0].at_s)}", "good"),
+        (f"   {which} after {format_minutes(view.taken_s - view.pages[0].at_s)}", "good"),
     )
 
 
@@ -66,4 +66,6 @@ def _hint(one: Hint, width: int) -> list[Row]:
 
 
 def _older_page(page: Page, width: int) -> list[Row]:
-    return wrapped(f"{page.name}: {page.says}", width - 2, "dim", f"   {minutes(page.at_s):>5}  batch {page.batch:<3} ")
+    return wrapped(
+        f"{page.name}: {page.says}", width - 2, "dim", f"   {format_minutes(page.at_s):>5}  batch {page.batch:<3} "
+    )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import sign_of
+from tui.modes.drill.panes.marks import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
@@ -19,7 +19,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
             ascii=ui.ascii,
         )
     newest = view.batches[-1]
-    if not view.goes_on:
+    if not view.in_progress:
         after = ""
     elif newest.state == "work":
         after = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
@@ -35,7 +35,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     shown: list[Span] = []
     for batch in reversed(view.batches):
         here = shown_batch is not None and batch.number == shown_batch.number
-        one: list[Span] = [(f"{batch.number} ", "cursor" if here else "dim"), sign_of(batch), ("  ", "")]
+        one: list[Span] = [(f"{batch.number} ", "cursor" if here else "dim"), batch_status(batch), ("  ", "")]
         if width_of([*one, *shown]) + len(after) + 12 > width:
             break
         shown = [*one, *shown]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from scenarios.drill.seen import Change
-from tui.modes.drill.panes.marks import is_chosen, key_to_more, minutes
+from tui.modes.drill.panes.marks import format_minutes, is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -16,7 +16,7 @@ def names(view: DrillView) -> list[str]:
     return [f"{one.at_s} {one.text}" for one in view.changes]
 
 
-def place(view: DrillView, ui: UiState) -> int:
+def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
     known = names(view)
@@ -26,14 +26,14 @@ def place(view: DrillView, ui: UiState) -> int:
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.changes:
         return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
-    at = place(view, ui)
-    focused = is_chosen(ui, "changes")
+    at = selected_index(view, ui)
+    focused = is_focused(ui, "changes")
     each = [_lines(change, width, marked=focused and i == at) for i, change in enumerate(view.changes)]
-    return fit(blocks_around(each, at, height, key_to_more(ui, "changes")), width, height, ascii=ui.ascii)
+    return fit(blocks_around(each, at, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
 
 
 def _lines(one: Change, width: int, *, marked: bool) -> list[Row]:
-    when = f"{'▸' if marked else ' '}{minutes(one.at_s):>5}  "
+    when = f"{'▸' if marked else ' '}{format_minutes(one.at_s):>5}  "
     who = f"{one.who}  "
     first, *more = wrapped(one.text, width - 1, "text+cursor" if marked else "text", when + who)
     return [

@@ -54,9 +54,9 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
 
 
 def _sentence_before_page(view: DrillView) -> tuple[str, str]:
-    if not view.over:
+    if not view.completed_batches:
         return "You are on call. The first batch is starting: study the baseline before you are paged.", "text"
-    if view.over[-1].state == "strained":
+    if view.completed_batches[-1].state == "strained":
         return NOT_COUNTED, "text"
     return (
         "No alerts. Study the baseline: press tab for metrics, log, changes and processes, or ← → for another batch.",
@@ -72,10 +72,10 @@ def _sentence_after_page(view: DrillView) -> tuple[str, str]:
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"Two consecutive batches are clean. Press {keys}.", "good"
-    if view.over and view.over[-1].state == "strained":
+    if view.completed_batches and view.completed_batches[-1].state == "strained":
         return NOT_COUNTED, "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
-    last = next((batch for batch in reversed(view.over) if batch.number >= view.pages[0].batch), None)
+    last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
     if last is not None and last.state == "clean" and view.declared:
         return "Resolution pending: one batch is clean, and the next must be clean too.", "good"
     if last is not None and last.state == "clean" and trainee_changes:

@@ -5,7 +5,7 @@ A dialog never reveals whether a diagnosis is correct or whether a mitigation wi
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import sign_of
+from tui.modes.drill.panes.marks import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
@@ -17,7 +17,7 @@ HINT = (
     "The next hint costs {} points. It appears in the ALERTS pane and suggests where to look. "
     "Press enter to show it, or any other key to cancel."
 )
-QUESTION_TITLES = {"diagnose": "ROOT CAUSE", "act": "MITIGATIONS", "hint": "HINT", "over": "RESOLVE INCIDENT"}
+DIALOG_TITLES = {"diagnose": "ROOT CAUSE", "act": "MITIGATIONS", "hint": "HINT", "over": "RESOLVE INCIDENT"}
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -86,10 +86,10 @@ def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, mar
 
 def _resolve_rows(view: DrillView, width: int) -> list[Row]:
     """Render the resolve dialog, with the recent batch results and the diagnosis."""
-    last = view.over[-5:]
+    last = view.completed_batches[-5:]
     batches: list[Span] = [(" Recent batches  ", "dim")]
     for batch in last:
-        batches += [(f"{batch.number} ", "dim"), sign_of(batch), ("   ", "")]
+        batches += [(f"{batch.number} ", "dim"), batch_status(batch), ("   ", "")]
     explanation = (
         "Press enter to resolve. The drill ends after two consecutive clean batches. "
         "A premature attempt is rejected and recorded."

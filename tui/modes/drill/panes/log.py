@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from itertools import chain
 
-from scenarios.drill.seen import SeenBatch, SeenLine
-from tui.modes.drill.panes.marks import is_chosen, minutes
+from scenarios.drill.seen import BatchObservation, ObservedLine
+from tui.modes.drill.panes.marks import format_minutes, is_focused
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -15,35 +15,35 @@ from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
 NAME_CELLS = 11
 TEXT_CELL = 23  # where the text of a line begins
 CHOSEN_LINES_MAX = 5
-THREAD_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
+ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
 
-def lines(view: DrillView, ui: UiState) -> tuple[SeenLine, ...]:
+def lines(view: DrillView, ui: UiState) -> tuple[ObservedLine, ...]:
     """Return the log lines that match the filters."""
     seen = _batch_lines(view, ui)
     return seen.matching(ui.filter, ui.of(DrillState).process)
 
 
-def _batch_lines(view: DrillView, ui: UiState) -> SeenBatch:
+def _batch_lines(view: DrillView, ui: UiState) -> BatchObservation:
     batch = view.shown_batch(ui.of(DrillState).batch)
-    return batch.seen if batch is not None else SeenBatch()
+    return batch.seen if batch is not None else BatchObservation()
 
 
-def place(view: DrillView, ui: UiState) -> int:
+def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
     state = ui.of(DrillState)
     count = len(lines(view, ui))
     return min(state.row, count - 1) if state.row >= 0 else count - 1
 
 
-def line(view: DrillView, ui: UiState) -> SeenLine | None:
+def line(view: DrillView, ui: UiState) -> ObservedLine | None:
     """Return the selected line, or None."""
     found = lines(view, ui)
-    return found[place(view, ui)] if found else None
+    return found[selected_index(view, ui)] if found else None
 
 
-def thread(view: DrillView, ui: UiState) -> str:
+def followable_id(view: DrillView, ui: UiState) -> str:
     """Return an ID from the selected line that other processes also logged, such as an order or a key, or "".
 
     Prefer names to numbers, then other values to process names, then the most frequent value. Skip the current filter,
@@ -62,7 +62,7 @@ def thread(view: DrillView, ui: UiState) -> str:
             len(value) > 1
             and value != ui.filter
             and len(logged_by) > 1
-            and len(others) <= len(seen.lines) * THREAD_SHARE_MAX
+            and len(others) <= len(seen.lines) * ID_SHARE_MAX
         ):
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
     return max(names)[-1] if names else ""
@@ -74,8 +74,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     seen = _batch_lines(view, ui)
     if not found:
         return fit([((_why_log_is_empty(view, ui, seen), "dim"),)], width, height, ascii=ui.ascii)
-    at = place(view, ui)
-    picked = _chosen_rows(seen, found[at], width) if is_chosen(ui, "log") else [_row(seen, found[at], marked=False)]
+    at = selected_index(view, ui)
+    picked = _chosen_rows(seen, found[at], width) if is_focused(ui, "log") else [_row(seen, found[at], marked=False)]
     shown = window_around(len(found), at, max(1, height + 1 - len(picked)))
     return fit(
         [*chain(*(picked if i == at else [_row(seen, found[i], marked=False)] for i in shown))],
@@ -85,7 +85,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _chosen_rows(seen: SeenBatch, one: SeenLine, width: int) -> list[Row]:
+def _chosen_rows(seen: BatchObservation, one: ObservedLine, width: int) -> list[Row]:
     """Render the selected line, wrapped with a hanging indent."""
     row = _row(seen, one, marked=True)
     if width_of(row) <= width:
@@ -97,7 +97,7 @@ def _chosen_rows(seen: SeenBatch, one: SeenLine, width: int) -> list[Row]:
     return [(*lead, (text[: len(verb)], style), (text[len(verb) :], "text+cursor")), *more]
 
 
-def _row(seen: SeenBatch, one: SeenLine, *, marked: bool) -> Row:
+def _row(seen: BatchObservation, one: ObservedLine, *, marked: bool) -> Row:
     over = "+cursor" if marked else ""
     verb, _, rest = one.text.partition("=")
     verb, _, name = verb.rpartition(" ") if rest else (one.text, "", "")
@@ -114,14 +114,14 @@ def _row(seen: SeenBatch, one: SeenLine, *, marked: bool) -> Row:
 def _clock(at_s: float) -> str:
     """Format a time as `1:05.32`: the format of alerts and changes, plus hundredths."""
     hundredths = max(0, int(at_s * 100))
-    return f"{minutes(hundredths // 100)}.{hundredths % 100:02}"
+    return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
 
-def _why_log_is_empty(view: DrillView, ui: UiState, seen: SeenBatch) -> str:
+def _why_log_is_empty(view: DrillView, ui: UiState, seen: BatchObservation) -> str:
     if not seen.lines:
         return (
             " No log lines yet."
-            if not view.batches or not view.over
+            if not view.batches or not view.completed_batches
             else " No log lines in this batch yet. Press ← for the previous batch."
         )
     process = ui.of(DrillState).process

@@ -9,17 +9,17 @@ import re
 from itertools import takewhile
 from typing import NamedTuple
 
-from tui.modes.drill.panes.marks import chosen, is_chosen, key_to_more, sign_of
+from tui.modes.drill.panes.marks import batch_status, is_focused, overflow_key, selected_name_index
 from tui.modes.drill.view import Batch, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
 NAME_CELLS = 30
 COLUMN_CELLS = 6
-CALM_MIN = 2
+BASELINE_BATCHES_MIN = 2
 
 
-class Figure(NamedTuple):
+class Metric(NamedTuple):
     """One row of the pane.
 
     Attributes:
@@ -33,16 +33,16 @@ class Figure(NamedTuple):
     off: float
 
 
-def figures(view: DrillView) -> list[Figure]:
+def sorted_metrics(view: DrillView) -> list[Metric]:
     """Return the metrics, sorted by deviation (largest first) and then by name."""
     batches = view.batches
     names = dict.fromkeys(name for batch in batches for name in batch.seen.counts)
     baseline = _baseline_batches(view)
-    last = next(reversed(view.over), None)
+    last = next(reversed(view.completed_batches), None)
     now = batches[-1] if batches and batches[-1].state == "work" else None
     # The counts of a running batch are incomplete, so only an excess is a deviation.
     off = {name: max(0.0, _deviation(name, baseline, now)) or _deviation(name, baseline, last) for name in names}
-    found = [Figure(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), off[name]) for name in names]
+    found = [Metric(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), off[name]) for name in names]
     return sorted(found, key=lambda figure: (-abs(figure.off), _by_number(figure.name)))
 
 
@@ -53,13 +53,13 @@ def _by_number(name: str) -> list[tuple[int, str]]:
 
 def _baseline_batches(view: DrillView) -> list[Batch]:
     """Return the clean batches before the first one with customer impact. Unscored batches are excluded."""
-    before = takewhile(lambda batch: batch.state != "harmed", view.over)
+    before = takewhile(lambda batch: batch.state != "harmed", view.completed_batches)
     return [batch for batch in before if batch.state == "clean"]
 
 
 def _deviation(name: str, baseline: list[Batch], last: Batch | None) -> float:
     """Return a metric's relative deviation beyond the baseline's own spread, which takes two batches to estimate."""
-    if last is None or len(baseline) < CALM_MIN or last in baseline:
+    if last is None or len(baseline) < BASELINE_BATCHES_MIN or last in baseline:
         return 0.0
     known = [batch.seen.counts.get(name, 0) for batch in baseline]
     now = last.seen.counts.get(name, 0)
@@ -71,17 +71,17 @@ def _deviation(name: str, baseline: list[Batch], last: Batch | None) -> float:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the metrics for as many recent batches as fit."""
-    found = figures(view)
+    found = sorted_metrics(view)
     if not found:
         return fit([((" No metrics yet.", "dim"),)], width, height, ascii=ui.ascii)
     room = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
     first = max(0, len(view.batches) - room)
-    at = chosen(ui, [figure.name for figure in found])
-    focused = is_chosen(ui, "figures")
+    at = selected_name_index(ui, [figure.name for figure in found])
+    focused = is_focused(ui, "figures")
     shown = window_around(len(found), at if focused else 0, height - 1)
-    head: list[Span] = [(_count_label(len(shown), len(found), key_to_more(ui, "figures"))[: NAME_CELLS - 1], "axis")]
+    head: list[Span] = [(_count_label(len(shown), len(found), overflow_key(ui, "figures"))[: NAME_CELLS - 1], "axis")]
     for place, batch in enumerate(view.batches[first:]):
-        sign, style = sign_of(batch)
+        sign, style = batch_status(batch)
         pad(head, NAME_CELLS + place * COLUMN_CELLS)
         head += [(f"{batch.number:>3}", "axis"), (sign[0], style)]
     return fit(
@@ -93,7 +93,7 @@ def _count_label(shown: int, known: int, key: str) -> str:
     return f" {known} metrics" if shown == known else f" {shown} of {known}, {key} for more"
 
 
-def _row(figure: Figure, first: int, *, marked: bool) -> list[Span]:
+def _row(figure: Metric, first: int, *, marked: bool) -> list[Span]:
     over = "+cursor" if marked else ""
     style = "warn" if figure.off else "text"
     (name,) = clip(((figure.name, f"{style}{over}"),), NAME_CELLS - 5)

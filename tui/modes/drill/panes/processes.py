@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from scenarios.drill.seen import SeenProcess
-from tui.modes.drill.panes.marks import chosen, is_chosen, key_to_more
+from scenarios.drill.seen import ObservedProcess
+from tui.modes.drill.panes.marks import is_focused, overflow_key, selected_name_index
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
@@ -17,7 +17,7 @@ UNUSUAL_SILENCE_FACTOR = 3.0  # a log gap over this multiple of the baseline is 
 SHORT_S = 1.0  # shorter log gaps are never highlighted
 
 
-def processes(view: DrillView, ui: UiState) -> tuple[SeenProcess, ...]:
+def processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
     """Return the processes of the batch shown."""
     batch = view.shown_batch(ui.of(DrillState).batch)
     return batch.seen.processes if batch is not None else ()
@@ -27,8 +27,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     found = processes(view, ui)
     if not found:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
-    at = chosen(ui, [one.name for one in found])
-    focused = is_chosen(ui, "processes")
+    at = selected_name_index(ui, [one.name for one in found])
+    focused = is_focused(ui, "processes")
     batch = view.shown_batch(ui.of(DrillState).batch)
     running = batch is not None and batch.state == "work"
     head: list[Span] = [(" process", "axis")]
@@ -37,14 +37,14 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         head.append((text, "axis"))
     each = [[tuple(_row(view, one, running=running, marked=focused and i == at))] for i, one in enumerate(found)]
     return fit(
-        [head, *blocks_around(each, at if focused else 0, height - 1, key_to_more(ui, "processes"))],
+        [head, *blocks_around(each, at if focused else 0, height - 1, overflow_key(ui, "processes"))],
         width,
         height,
         ascii=ui.ascii,
     )
 
 
-def _row(view: DrillView, one: SeenProcess, *, running: bool, marked: bool) -> list[Span]:
+def _row(view: DrillView, one: ObservedProcess, *, running: bool, marked: bool) -> list[Span]:
     spans: list[Span] = [
         ("▸" if marked else " ", "cursor" if marked else ""),
         (one.name, "title+cursor" if marked else "title"),
@@ -68,7 +68,7 @@ def _row(view: DrillView, one: SeenProcess, *, running: bool, marked: bool) -> l
 
 def _usual_silence_s(view: DrillView, name: str) -> float | None:
     """Return the process's longest log gap in the first clean batch, or None if unknown."""
-    first = next((batch for batch in view.over if batch.state == "clean"), None)
+    first = next((batch for batch in view.completed_batches if batch.state == "clean"), None)
     if first is None:
         return None
     return next((one.silence_s for one in first.seen.processes if one.name == name), None)

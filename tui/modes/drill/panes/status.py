@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tui.modes.drill.panes import log
-from tui.modes.drill.panes.marks import is_chosen, log_is_narrowed, older_batch
+from tui.modes.drill.panes.marks import is_focused, is_log_filtered, older_batch
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import LOG_PANE, DrillView
 from tui.state import Row, Span, UiState
@@ -27,7 +27,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if state.asks:
         return fit([spans], width, height, ascii=ui.ascii)
     keys: list[tuple[str, str]] = []
-    if log_is_narrowed(ui) and not is_chosen(ui, "processes"):
+    if is_log_filtered(ui) and not is_focused(ui, "processes"):
         keys.append(("esc", "all lines"))
     elif older_batch(view, ui):
         keys.append(("esc", f"batch {view.batches[-1].number}"))

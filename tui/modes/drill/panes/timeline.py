@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import minutes, scrolled, sign_of
+from tui.modes.drill.panes.marks import batch_status, format_minutes, scrolled
 from tui.modes.drill.view import Debrief, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrapped
@@ -31,7 +31,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     events = [
         row
         for at_s, text in debrief.events
-        for row in wrapped(text, width - 2, "text", f" {minutes(at_s):>5}  ", lines_max=4)
+        for row in wrapped(text, width - 2, "text", f" {format_minutes(at_s):>5}  ", lines_max=4)
     ]
     return fit(
         [*above, (), *scrolled(ui, "happened", events, max(0, height - len(above) - 1))], width, height, ascii=ui.ascii
@@ -48,7 +48,7 @@ def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
     lines = {
         ("batch", "axis"): [(str(batch.number), "axis") for batch in shown],
-        ("violations", "text"): list(map(sign_of, shown)),
+        ("violations", "text"): list(map(batch_status, shown)),
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
         ("your actions", "accent"): [(batch.deeds, "accent") for batch in shown],
     }

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import minutes
+from tui.modes.drill.panes.marks import format_minutes
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -11,7 +11,7 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, dropping parts from the right if they do not fit."""
     spans: list[Span] = [(" ╱╱ ", "accent"), ("faultline", "title")]
-    right: Span = (f"{minutes(view.now_s)} ", "dim")
+    right: Span = (f"{format_minutes(view.now_s)} ", "dim")
     for part in _parts(view):
         if width_of([*spans, *part, right]) + 4 > width:
             break
@@ -35,7 +35,7 @@ def _parts(view: DrillView) -> list[list[Span]]:
     if view.lost:
         return [*parts, [("ended early", "warn")]]
     if view.pages:
-        ago = minutes(view.now_s - view.pages[0].at_s)
+        ago = format_minutes(view.now_s - view.pages[0].at_s)
         untaken = view.taken_s is None
         parts.append([(f"PAGED {ago} ago" if untaken else f"paged {ago} ago", "badge.bad" if untaken else "warn")])
     if view.batches:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from tui.modes.incidents.panes.run_status import NAMES, VERDICT_STYLES
 from tui.modes.incidents.state import IncidentState
-from tui.modes.incidents.view import SIDES, IncidentView, Listed
+from tui.modes.incidents.view import SIDES, CatalogEntry, IncidentView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, pad, window_around
 
@@ -59,7 +59,7 @@ def _state_by_side(now: IncidentView) -> dict[str, str]:
     }
 
 
-def _line(listed: Listed, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:
+def _line(listed: CatalogEntry, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:
     over = "+cursor" if chosen else ""
     mark = ("▸", "cursor") if chosen else ("▶", "accent") if running else (" ", "")
     spans: list[Span] = [mark, (f"{listed.n:02} ", f"axis{over}")]

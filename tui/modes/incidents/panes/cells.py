@@ -12,10 +12,10 @@ from collections.abc import Sequence
 
 import msgspec
 
-from scenarios.watch.differences import text_of
+from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.run_status import sign_of, state_of
-from tui.modes.incidents.panes.values import sign_and_style
+from tui.modes.incidents.panes.run_status import process_glyph, state_of
+from tui.modes.incidents.panes.values import glyph_and_style
 from tui.state import Span, UiState
 
 FILLED = "+caret"  # style modifier: use the color as the background
@@ -53,7 +53,7 @@ def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: i
     names = names_of(both)
     plan = layout(names, width, room)
     assert plan is not None
-    right = sum(sign_and_style(run, name, 0)[1] == "good" for name in names)
+    right = sum(glyph_and_style(run, name, 0)[1] == "good" for name in names)
     lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(right, len(names))]]
     for at in range(0, len(names), plan.across):
         block: list[list[Span]] = [[(" ", "")] for _ in range(plan.tall)]
@@ -74,11 +74,11 @@ def _correct_count(right: int, number: int) -> Span:
 def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
     process = run.processes.get(name)
     if process is not None and state_of(process, run) in ("gone", "paused"):
-        shape, like = sign_of(process, run, ascii=ui.ascii)
+        shape, like = process_glyph(process, run, ascii=ui.ascii)
         return _cell_text(name, shape, width), like
-    sign, style = sign_and_style(run, name, 0)
+    sign, style = glyph_and_style(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
-    value = text_of(cell.value) if cell is not None else ""
+    value = format_cell(cell.value) if cell is not None else ""
     if not value:
         return _cell_text(name, "·", width), "faint"
     return _cell_text(name, "✓" if style == "good" else value, width, sign or "…"), style + FILLED if style else "text"

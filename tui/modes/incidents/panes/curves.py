@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import accumulate, groupby
 
-from scenarios.card.view import Curve, holds
+from scenarios.card.view import Curve, evaluate_test
 from scenarios.watch.run_view import Cell, RunView
 from tui.state import Span
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
@@ -57,11 +57,11 @@ def _running_totals(cells: Sequence[Cell]) -> tuple[Cell, ...]:
 
 def _sign(curve: Curve, value: float) -> str:
     """Mark a bad value with a glyph, for terminals without color."""
-    return " ✖" if holds(curve.bad, value) else ""
+    return " ✖" if evaluate_test(curve.bad, value) else ""
 
 
 def _style(curve: Curve, value: float) -> str:
-    return "bad" if holds(curve.bad, value) else "accent"
+    return "bad" if evaluate_test(curve.bad, value) else "accent"
 
 
 def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: int) -> list[float]:

@@ -17,7 +17,7 @@ from scenarios.watch.differences import Change, Differences, Value
 from tui.modes.incidents.panes import final_texts
 from tui.modes.incidents.view import IncidentCard, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import figure, fit, listed, pad, width_of, wrapped
+from tui.widgets.drawing.spans import fit, group_digits, listed, pad, width_of, wrapped
 
 _SIGNS = {-1: (" ✖", "bad"), 0: ("", ""), 1: (" ✓", "good")}
 _NAMES_MAX = 30
@@ -187,7 +187,7 @@ def _wrapped_list(title: str, parts: list[list[Span]], width: int) -> list[list[
 
 
 def _format_numbers(change: Change) -> Change:
-    return Change(*(replace(value, text=figure(value.text)) for value in (change.broken, change.canonical)))
+    return Change(*(replace(value, text=group_digits(value.text)) for value in (change.broken, change.canonical)))
 
 
 def _value_before_after(change: Change) -> list[Span]:

@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from scenarios.card.faults import ON_ANSWERS, ON_LINKS
+from scenarios.card.faults import LINK_VERBS, RESPONSE_VERBS
 from scenarios.records.outcome import fault_name
-from scenarios.watch.run_view import FaultSeen, RunView, position_to_window, window_position
-from tui.modes.incidents.panes.run_status import whom
+from scenarios.watch.run_view import FaultSeen, RunView, describe_window_position, window_position
+from tui.modes.incidents.panes.run_status import effective_target
 from tui.widgets.drawing.spans import listed
 
 PAST_TENSE = {
@@ -31,7 +31,7 @@ PAST_TENSE = {
     "hold_response": "delayed",
 }
 # Present-tense forms for an active fault: singular and plural.
-NOW = {
+PRESENT_TENSE = {
     "pause": ("is paused", "are paused"),
     "kill": ("is down", "are down"),
     "term": ("is down", "are down"),
@@ -42,7 +42,7 @@ NOW = {
     "loss": ("drops messages", "drop messages"),
     "reset": ("has its connections reset", "have their connections reset"),
 }
-ENDS = ("kill", "term")  # faults that end the process
+TERMINATING_FAULTS = ("kill", "term")  # faults that end the process
 SHORT = {"drop_response": "drop", "hold_response": "hold"}
 NAMES_MAX = 3
 LEADER = ".leader"
@@ -58,7 +58,7 @@ class Target(NamedTuple):
     names: tuple[str, ...] = ()
 
 
-def faults_in_words(run: RunView, *, position: bool = True, length: bool = True) -> list[str]:
+def describe_faults(run: RunView, *, position: bool = True, length: bool = True) -> list[str]:
     """Describe each kind of fault once, in injection order, omitting one that lies within a longer one of its kind.
 
     `position` and `length` select whether the position in the window and the duration are included.
@@ -72,10 +72,10 @@ def faults_in_words(run: RunView, *, position: bool = True, length: bool = True)
         groups.setdefault((fault.do, inside, f"{fault.ms / 1_000:g} s" if fault.ms else ""), []).append(fault)
     texts = []
     for (do, inside, time), faults in groups.items():
-        when = f", {position_to_window(run, faults[0])}" if inside and position else ""
+        when = f", {describe_window_position(run, faults[0])}" if inside and position else ""
         if time and length:
-            when = f"{when}, restarted after {time}" if do in ENDS else f" for {time}{when}"
-        targets = _counted_names([fault_targets_in_words(run, fault) for fault in faults])
+            when = f"{when}, restarted after {time}" if do in TERMINATING_FAULTS else f" for {time}{when}"
+        targets = _counted_names([describe_target(run, fault) for fault in faults])
         texts.append(f"{PAST_TENSE.get(do, do)} {targets}{when}")
     return texts
 
@@ -93,20 +93,20 @@ def _in_injection_order(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
 
 def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
     """Return whether a link fault lies within a longer fault of the same kind on the same target."""
-    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in ON_LINKS
+    same = (fault.do, fault.target) == (other.do, other.target) and fault.do in LINK_VERBS
     return same and other.landed_ns <= fault.landed_ns and 0 < fault.ended_ns < other.ended_ns
 
 
-def standing_now(run: RunView, fault: FaultSeen) -> str:
+def describe_active_fault(run: RunView, fault: FaultSeen) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = target_of(run, fault)
-    one, several = NOW.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
+    one, several = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
     if target.kind == "isolated":
         return f"{listed(target.names, NAMES_MAX)} {several if len(target.names) > 1 else one}"
-    return f"{fault_targets_in_words(run, fault)} {several if target.kind in ('all_links', 'between') else one}"
+    return f"{describe_target(run, fault)} {several if target.kind in ('all_links', 'between') else one}"
 
 
-def fault_as_order(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
+def fault_as_command(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
     """Describe a fault as a command: "pause w1", "latency all links". `compact` shortens a list of nodes."""
     target = target_of(run, fault)
     if target.kind == "between":
@@ -114,9 +114,9 @@ def fault_as_order(run: RunView, fault: FaultSeen, *, compact: bool = False) -> 
     elif target.kind == "isolated" and compact:
         affected = _compact_names(target.names)
     elif " | " in fault.target:
-        affected = fault_targets_in_words(run, fault)
+        affected = describe_target(run, fault)
     else:
-        affected = whom(run, fault).replace(" > ", ">")
+        affected = effective_target(run, fault).replace(" > ", ">")
     return f"{short_fault_name(fault.do)} {affected}"
 
 
@@ -141,7 +141,7 @@ def texts_that_fit(said: Sequence[str], room: int) -> str:
 
 def target_of(run: RunView, fault: FaultSeen) -> Target:
     """Classify the target of a fault. Of a partition into two sides, the smaller side counts as isolated."""
-    target = whom(run, fault)
+    target = effective_target(run, fault)
     sides = [side.split() for side in target.split(" | ")]
     if len(sides) == 2 and fault.do == "cut":
         smaller = min(sides, key=len)
@@ -149,16 +149,16 @@ def target_of(run: RunView, fault: FaultSeen) -> Target:
     if len(sides) > 2:
         return Target("all_links")
     caller, _, called = target.partition(" > ")
-    if fault.do in ON_ANSWERS:
+    if fault.do in RESPONSE_VERBS:
         return Target("responses", (caller, called))
     if len(sides) > 1:
         return Target("between", tuple(map(_abbreviate_side, sides)))
-    if fault.do in ON_LINKS and called:
+    if fault.do in LINK_VERBS and called:
         return Target("one_way", (caller, called))
     return Target("process", (target,))
 
 
-def fault_targets_in_words(run: RunView, fault: FaultSeen) -> str:
+def describe_target(run: RunView, fault: FaultSeen) -> str:
     """Describe the target: "w1", "the leader of kv", the smaller side of a partition, "all links"."""
     kind, names = target_of(run, fault)
     match kind:
@@ -173,7 +173,7 @@ def fault_targets_in_words(run: RunView, fault: FaultSeen) -> str:
         case "one_way":
             return f"the link from {names[0]} to {names[1]}"
         case "process":
-            return role_in_words(names[0])
+            return describe_role(names[0])
 
 
 def _abbreviate_side(names: Sequence[str]) -> str:
@@ -186,7 +186,7 @@ def _abbreviate_side(names: Sequence[str]) -> str:
     return ",".join(names) if len(names) <= NAMES_MAX else f"{names[0]} +{len(names) - 1}"
 
 
-def role_in_words(name: str) -> str:
+def describe_role(name: str) -> str:
     """Describe a role: `kv.leader` is "the leader of kv", `db.r3` is "rack 3". Process names are unchanged."""
     if rack := RACK.fullmatch(name):
         return f"rack {rack[1]}"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from scenarios.watch.differences import Texts
-from tui.modes.incidents.panes.texts import differing_characters, same_ends, spans_with_differences
+from tui.modes.incidents.panes.texts import common_affix_lengths, differing_characters, spans_with_differences
 from tui.state import Span
 from tui.widgets.drawing.spans import ELLIPSIS, listed
 
@@ -51,7 +51,7 @@ def _excerpt_offsets(broken: Mapping[str, str], canonical: Mapping[str, str], le
     """Map each text to the offset of its excerpt. A text that lacks the common words uses the broken run's offset."""
     diverging_texts = broken if len(broken) > 1 else {**broken, **canonical}
     first = min(diverging_texts, default="")
-    divergence, _ = same_ends(first, max(diverging_texts, default=""))
+    divergence, _ = common_affix_lengths(first, max(diverging_texts, default=""))
     begin = first.rfind(" ", 0, max(0, divergence - lead)) + 1
     words = first[begin : first.rfind(" ", begin, divergence) + 1]
     places = {text: text.find(words) for text in canonical}

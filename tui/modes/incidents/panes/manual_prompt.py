@@ -9,14 +9,14 @@ import re
 
 from msgspec.structs import replace
 
-from scenarios.card.faults import ON_LINKS
+from scenarios.card.faults import LINK_VERBS
 from scenarios.watch.run_view import AskedFault, FaultSeen, RunView
 from tui.modes.incidents.panes.fault_text import (
-    ENDS,
     PAST_TENSE,
-    fault_targets_in_words,
-    faults_in_words,
-    role_in_words,
+    TERMINATING_FAULTS,
+    describe_faults,
+    describe_role,
+    describe_target,
 )
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row
@@ -46,8 +46,8 @@ ON_PROCESSES = ("pause", "kill", "term")
 def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
     """Render the question and the keys that answer it."""
     first = run.asks[0]
-    on_links = first.do in ON_LINKS
-    subject = "the network" if on_links else role_in_words(first.target)
+    on_links = first.do in LINK_VERBS
+    subject = "the network" if on_links else describe_role(first.target)
     question = "Inject a network fault?" if on_links else f"Inject a fault into {subject}?"
     window = _window_description(view, run, first.target)
     where = window or f"The original fault hit {subject} here"
@@ -60,7 +60,7 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
         questions = (*(f"{where}: {phrase}. {question}" for phrase in reasons), *in_short, *moment)
     else:  # the spec's window already describes this point
         questions = (*moment, *in_short)
-    setting, late = view.set_late(run)
+    setting, late = view.late_fix(run)
     if late:
         questions = (
             f"{setting} is set, but {late}. {question}",
@@ -96,14 +96,14 @@ def _all_offered_faults(run: RunView) -> str:
 
 
 def _describe_offer(run: RunView, ask: AskedFault) -> str:
-    length = f"{', restart after' if ask.do in ENDS else ' for'} {ask.ms / 1_000:g} s" if ask.ms else ""
+    length = f"{', restart after' if ask.do in TERMINATING_FAULTS else ' for'} {ask.ms / 1_000:g} s" if ask.ms else ""
     if ask.do in LINK_FAULT_WORDS:
-        target = fault_targets_in_words(run, FaultSeen(0, ask.do, ask.target, "", ask.ms, 0))
+        target = describe_target(run, FaultSeen(0, ask.do, ask.target, "", ask.ms, 0))
         return f"{LINK_FAULT_WORDS[ask.do]} {target}{length}"
-    return f"{PROCESS_FAULT_WORDS[ask.do]} {role_in_words(ask.target)}{length}"
+    return f"{PROCESS_FAULT_WORDS[ask.do]} {describe_role(ask.target)}{length}"
 
 
-def done(run: RunView) -> str:
+def summarize_manual_faults(run: RunView) -> str:
     """Summarize the user's faults: "You paused w1 for 2.5 s, inside the window".
 
     Return "" if the run never prompted, had no faults, or had actions other than faults and setting changes.
@@ -111,7 +111,7 @@ def done(run: RunView) -> str:
     faults = tuple(fault for fault in run.faults if fault.do != "set")
     if not (run.answers and faults) or any(fault.do not in PAST_TENSE for fault in faults):
         return ""
-    descriptions = faults_in_words(replace(run, faults=faults))
+    descriptions = describe_faults(replace(run, faults=faults))
     more = [f"injected {count(len(descriptions) - DONE_MAX, 'more fault')}"] if len(descriptions) > DONE_MAX else []
     phrases = [*descriptions[:DONE_MAX], *more]
     return f"You {', and '.join(part for part in (', '.join(phrases[:-1]), phrases[-1]) if part)}"

@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from cluster.core.types import SECOND
-from scenarios.card.faults import ON_ANSWERS
-from scenarios.card.view import rule_in_words
+from scenarios.card.faults import RESPONSE_VERBS
+from scenarios.card.view import rule_display_name
 from scenarios.records.outcome import Outcome, fault_name, variant_name
-from scenarios.watch.messages import NOTHING
-from scenarios.watch.run_view import FaultSeen, RunView, is_open, position_to_window
+from scenarios.watch.messages import NO_FAULT
+from scenarios.watch.run_view import FaultSeen, RunView, describe_window_position, is_window_open
 from tui.modes.incidents.panes import manual_prompt
-from tui.modes.incidents.panes.fault_text import ENDS, TOGETHER_NS, standing_now
+from tui.modes.incidents.panes.fault_text import TERMINATING_FAULTS, TOGETHER_NS, describe_active_fault
 from tui.modes.incidents.panes.run_status import PHASES, differing_toggles
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentCard, IncidentView
@@ -59,7 +59,7 @@ def sentence(view: IncidentView, ui: UiState) -> Sentence:
     pending = [side for side in view.going if side not in view.runs or view.runs[side].outcome is None]
     for side in sorted(pending, key=lambda side: side != state.side):
         if side in view.runs and view.runs[side].opened is not None:
-            return going(view, side, view.runs[side])
+            return describe_progress(view, side, view.runs[side])
     if pending or view.waiting:
         return "The run is starting.", "dim"
     return (
@@ -115,7 +115,7 @@ def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
     return f"{chosen.title}: press enter to open it, or v to run the broken and fixed variants.", "text"
 
 
-def going(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
+def describe_progress(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False) -> Sentence:
     """Describe what is happening in a run. `at_onset` omits the elapsed time of a fault that has only just begun."""
     name = variant_name(side)
     if not run.went_ns:
@@ -125,11 +125,11 @@ def going(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False
     active = [fault for fault in run.faults if not fault.ended_ns and not 0 < (fault.ms or 0) < TOO_SHORT_MS]
     if active:
         return _describe_fault(side, run, _main_fault(active), at_onset=at_onset)
-    if is_open(run) and view.card is not None:
+    if is_window_open(run) and view.card is not None:
         return f"The vulnerable window is open: {view.card.window}.", "warn"
     if run.faults and run.faults[-1].step < 0:
         fault = run.faults[-1]
-        position = position_to_window(run, fault)
+        position = describe_window_position(run, fault)
         return (
             f"{name}: manual action {fault_name(fault.do)} {fault.target}{f', {position}' if position else ''}. "
             "The run is marked as modified.",
@@ -137,7 +137,7 @@ def going(view: IncidentView, side: str, run: RunView, *, at_onset: bool = False
         )
     if side in view.by_hand and not run.answers:
         return f"The {name} run will freeze at the point of the original fault and ask you what to inject.", "text"
-    if run.answers and set(run.answers) == {NOTHING}:
+    if run.answers and set(run.answers) == {NO_FAULT}:
         return f"You skipped the fault in the {name} run. Watch whether it fails anyway.", "text"
     return _what_to_watch(view, side) or f"The {name} run is in progress; its records are shown live.", "text"
 
@@ -168,15 +168,15 @@ def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool
         total = duration(planned_us).replace(".0 s", " s")
         length = total if at_onset and since_us < SECOND else f"{length} of {total}"
     planned = run.opened.plan[fault.step] if run.opened is not None and 0 <= fault.step < len(run.opened.plan) else None
-    position = position_to_window(run, fault)
+    position = describe_window_position(run, fault)
     # The reason follows a colon. Semicolons also let whole clauses be dropped when space is short.
     reason = planned.why.replace(": ", "; ").removesuffix(".") if planned is not None else ""
     why = f": {reason}" if reason else f", {position}" if position else ""
     hand = " (manual)" if fault.step < 0 else ""
-    if fault.do in ON_ANSWERS:
+    if fault.do in RESPONSE_VERBS:
         return f"{variant_name(side)}: {_describe_response_fault(fault)}{hand}, {fault.hits} so far{why}.", "warn"
-    back = " Press r to restart it." if hand and fault.do in ENDS and not fault.ms else ""
-    return f"{variant_name(side)}: {standing_now(run, fault)}{hand} for {length}{why}.{back}", "warn"
+    back = " Press r to restart it." if hand and fault.do in TERMINATING_FAULTS and not fault.ms else ""
+    return f"{variant_name(side)}: {describe_active_fault(run, fault)}{hand} for {length}{why}.{back}", "warn"
 
 
 def _describe_response_fault(fault: FaultSeen) -> str:
@@ -217,14 +217,14 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
             else " and ".join(f"the {variant_name(side)} run {came}" for side, came in each.items())
         )
         return (
-            f"Applied to both runs: {listed(view.pair[0].deeds())}. Result: {result}. "
+            f"Applied to both runs: {listed(view.pair[0].manual_actions())}. Result: {result}. "
             "Press b or c to use the original faults.",
             "warn",
         )
     if view.pair is not None and (explanation := _explain_fixed_run(view, *view.pair)) is not None:
         return explanation
     canonical_only = canonical is not None and (
-        broken is None or (view.earlier("broken") and not view.earlier("canonical"))
+        broken is None or (view.is_from_earlier_session("broken") and not view.is_from_earlier_session("canonical"))
     )
     shown = canonical if canonical_only else broken
     assert shown is not None
@@ -236,7 +236,7 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
         return _describe_manual_run(card, view.runs[shown.variant], shown), "warn"
     if modified := _changed_settings(card, shown):
         is_part_of_fix = shown.variant == "broken" and state.toggle in {
-            setting.partition("=")[0] for setting in card.missing_cure(shown)
+            setting.partition("=")[0] for setting in card.missing_fix(shown)
         }
         next_keys = (
             f"Press t to set {state.toggle}, then b to run."
@@ -262,11 +262,11 @@ def _explain_fixed_run(view: IncidentView, broken: Outcome, canonical: Outcome) 
 
 def _describe_manual_run(card: IncidentCard, run: RunView, shown: Outcome) -> str:
     """Describe the manual actions, their result, and what `v` would repeat."""
-    repeated = run.answers and {*run.answers} != {NOTHING}  # otherwise v uses the spec's faults
+    repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
     result = f"{shown.verdict} with {_violations(shown.violations.count)}"
     settled = replace(shown, toggles=shown.toggles | run.toggles)  # includes changes made during the run
     modified = _changed_settings(card, settled)
-    done = manual_prompt.done(run)
+    done = manual_prompt.summarize_manual_faults(run)
     if shown.variant != "broken":
         again = ""
     elif not repeated:
@@ -276,10 +276,10 @@ def _describe_manual_run(card: IncidentCard, run: RunView, shown: Outcome) -> st
     else:
         again = " Press v to repeat this in both runs."
     if not done:
-        return f"{result} after manual actions: {listed(shown.deeds())}.{again}"
+        return f"{result} after manual actions: {listed(shown.manual_actions())}.{again}"
     if not modified:
         return f"{done}: {result}.{again}"
-    is_partial_fix = shown.variant == "broken" and shown.verdict == "FAIL" and card.missing_cure(settled)
+    is_partial_fix = shown.variant == "broken" and shown.verdict == "FAIL" and card.missing_fix(settled)
     return f"With {modified}: {result}.{_still_needed(card, settled) if is_partial_fix else ''} {done}.{again}"
 
 
@@ -289,7 +289,7 @@ def _describe_changed_run(view: IncidentView, card: IncidentCard, shown: Outcome
     message = f"With only {modified}, the run" if broken else f"With {modified}, the fixed run"
     before = view.as_card if broken else 0
     if shown.verdict != "FAIL":
-        lacking = card.missing_cure(shown) if broken else []
+        lacking = card.missing_fix(shown) if broken else []
         elsewhere = f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(card.cure) else ""
         return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{elsewhere}"
     rules = listed(_violated_rules(view.runs[shown.variant], shown), 3)
@@ -303,12 +303,12 @@ def _describe_changed_run(view: IncidentView, card: IncidentCard, shown: Outcome
 def _violated_rules(run: RunView, shown: Outcome) -> list[str]:
     """Return the violated rules, most frequent first."""
     by_count = sorted(shown.violations.by_rule, key=lambda rule: -shown.violations.by_rule[rule])
-    return [rule_in_words(run.view, rule) for rule in by_count]
+    return [rule_display_name(run.view, rule) for rule in by_count]
 
 
 def _still_needed(card: IncidentCard, shown: Outcome) -> str:
     """Name the missing settings of the minimal fix, or failing that the other settings of the fixed variant."""
-    if lacking := card.missing_cure(shown):
+    if lacking := card.missing_fix(shown):
         return (
             f" The fix also needs {listed(lacking, 3)}."
             if len(lacking) < len(card.cure)
@@ -324,24 +324,24 @@ def _still_needed(card: IncidentCard, shown: Outcome) -> str:
 
 def _explain_inconclusive(run: RunView, shown: Outcome) -> Sentence:
     """Explain why a run is inconclusive."""
-    if run.answers and set(run.answers) == {NOTHING} and shown.violations.count:
+    if run.answers and set(run.answers) == {NO_FAULT} and shown.violations.count:
         harm = f"the run still had {_violations(shown.violations.count)}: {listed(_violated_rules(run, shown), 3)}"
         why = "A verdict requires the fault: press v to run both variants with it."
         return f"You skipped the fault, and {harm}. {why}", "warn"
-    if run.answers and set(run.answers) == {NOTHING}:
+    if run.answers and set(run.answers) == {NO_FAULT}:
         return (
             "You skipped the fault, and the system looked healthy. Press v to run both variants with the fault.",
             "text",
         )
-    if run.ran_out:
+    if run.timed_out:
         return (
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
     missed = listed([name for name, met in shown.conditions().items() if not met], MISSED_MAX)
-    if shown.by_hand and (done := manual_prompt.done(run)):
+    if shown.by_hand and (done := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
-        unfinished = replace(run, faults=()).ran_out and not shown.violations.count
+        unfinished = replace(run, faults=()).timed_out and not shown.violations.count
         result = (
             "the workload never finished, so the run is inconclusive"
             if unfinished

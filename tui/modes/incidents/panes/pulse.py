@@ -9,8 +9,8 @@ from collections import Counter
 
 from scenarios.records.outcome import Outcome
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.fault_text import faults_in_words, texts_that_fit
-from tui.modes.incidents.panes.run_status import NAMES, sign_of
+from tui.modes.incidents.panes.fault_text import describe_faults, texts_that_fit
+from tui.modes.incidents.panes.run_status import NAMES, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -68,9 +68,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 def _faults_that_fit(run: RunView, room: int) -> str:
     """List the faults. Drop positions and durations, which the timeline shows, before dropping a fault."""
     forms = [
-        faults_in_words(run),
-        faults_in_words(run, position=False),
-        faults_in_words(run, position=False, length=False),
+        describe_faults(run),
+        describe_faults(run, position=False),
+        describe_faults(run, position=False, length=False),
     ]
     return texts_that_fit(next((form for form in forms if len("; ".join(form)) <= room), forms[-1]), room)
 
@@ -105,7 +105,7 @@ def _late_fix_summary(view: IncidentView, ui: UiState) -> list[Span]:
     """Explain a manual run that failed because the fix was applied too late."""
     state = ui.of(IncidentState)
     run = view.runs.get(state.side)
-    setting, late = view.set_late(run) if run is not None else ("", "")
+    setting, late = view.late_fix(run) if run is not None else ("", "")
     if not late or run is None or run.outcome is None or run.outcome.verdict != "FAIL":
         return []
     return [(f" {NAMES[state.side]} ", "title"), (f"{setting} ", "warn"), (f"was set mid-run: {late}", "text")]
@@ -137,13 +137,13 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
     """Classify a result. A pass with only part of the minimal fix counts as a partial fix."""
     if outcome.verdict != "PASS":
         return "not fixed"
-    lacking = view.card.missing_cure(outcome) if view.card is not None else []
+    lacking = view.card.missing_fix(outcome) if view.card is not None else []
     return "partial fix" if view.card is not None and 0 < len(lacking) < len(view.card.cure) else "fixed"
 
 
 def _process_glyphs(run: RunView, ui: UiState, room: int) -> list[Span]:
     """Return one glyph per process, or each distinct glyph with a count if they do not fit."""
-    signs = [sign_of(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
+    signs = [process_glyph(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
     if len(signs) <= max(room, MANY):
         return signs
     counted = Counter(signs).items()

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 
 from scenarios.watch.run_view import ProcessSeen, RunView
-from tui.modes.incidents.panes.run_status import sign_of
+from tui.modes.incidents.panes.run_status import process_glyph
 from tui.modes.incidents.panes.servers import current_activity, server_label, values_of_server
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
@@ -74,7 +74,7 @@ def _is_out(run: RunView, name: str) -> bool:
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
     """Draw a server's glyph on the ring, and its name and received row count outside."""
     x, y = place
-    sign, style = sign_of(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
+    sign, style = process_glyph(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
     sent = run.rows.get(name, {}).get(1)
     gained = f" +{sent.value} " if sent is not None else ""
     left = x < canvas.width // 2 - 1

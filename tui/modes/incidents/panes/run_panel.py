@@ -10,15 +10,20 @@ Invariants:
 from __future__ import annotations
 
 from scenarios.card.view import Column
-from scenarios.watch.differences import rank_of_cell, text_of
+from scenarios.watch.differences import format_cell, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.panes import cells, curves, ring, strips, texts, tiles
-from tui.modes.incidents.panes.run_status import changed_by_hand, run_state_text, sign_of
+from tui.modes.incidents.panes.run_status import has_manual_actions, process_glyph, run_state_text
 from tui.modes.incidents.panes.servers import current_activity, racks
-from tui.modes.incidents.panes.values import counter_sign_and_style, is_fault_handled, sign_and_style, value_with_gauge
+from tui.modes.incidents.panes.values import (
+    counter_glyph_and_style,
+    glyph_and_style,
+    is_fault_handled,
+    value_with_gauge,
+)
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.spans import duration, figure, fit, pad, width_of, wrapped
+from tui.widgets.drawing.spans import duration, fit, group_digits, pad, width_of, wrapped
 
 GAP = 2
 CURVE_ROWS = 3  # rows that the cell grid leaves for each chart, if possible
@@ -118,7 +123,7 @@ def _state_line(view: IncidentView, side: str) -> list[Span]:
     spans: list[Span] = [(f" {status}", style)]
     if run is None or run.opened is None:
         return spans
-    if changed_by_hand(run):
+    if has_manual_actions(run):
         spans.append(("   modified manually", "warn"))
     elif side in view.by_hand:
         spans.append(("   manual", "warn"))
@@ -129,8 +134,8 @@ def _counters(run: RunView, room: int = 10_000) -> list[Span]:
     """Render the counters, keeping the decisive ones if not all fit."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
-        sign, style = counter_sign_and_style(run, i)
-        value = figure(text_of(cell.value)) or "–"
+        sign, style = counter_glyph_and_style(run, i)
+        value = group_digits(format_cell(cell.value)) or "–"
         parts.append([(f"{counter.title} ", "dim"), (f"{value} {sign}".rstrip(), style or "title"), ("  ", "")])
     kept = _columns_that_fit(run.view.counter, [width_of(part) - GAP for part in parts], room)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
@@ -156,7 +161,9 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     for name in names:
         worst = {style for _, style in texts[name]}
         sign = (
-            sign_of(run.processes[name], run, ascii=ui.ascii) if of_processes and name in run.processes else (" ", "")
+            process_glyph(run.processes[name], run, ascii=ui.ascii)
+            if of_processes and name in run.processes
+            else (" ", "")
         )
         if name in named and not {"bad", "warn"} & worst and not of_processes:
             sign, worst = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
@@ -217,9 +224,9 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
         return (
             ("–", "faint")
             if cell.value is None
-            else (f"{text_of(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
+            else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
-    sign, style = sign_and_style(run, name, i)
+    sign, style = glyph_and_style(run, name, i)
     sign += " handled" if is_fault_handled(run, name, i) else ""
     return f"{value_with_gauge(column, cell.value)}{f' {sign}' if sign else ''}", style
 
@@ -274,7 +281,7 @@ def _differs_between_sides(both: list[RunView], name: str) -> bool:
 
 def _has_style(run: RunView, name: str, style: str) -> bool:
     """Return whether any value in a row has `style`."""
-    return any(sign_and_style(run, name, i)[1] == style for i in run.rows.get(name, {}))
+    return any(glyph_and_style(run, name, i)[1] == style for i in run.rows.get(name, {}))
 
 
 def _counts(run: RunView) -> list[list[Span]]:

@@ -52,11 +52,11 @@ def _progress_text(view: IncidentView, side: str, verb: str = "running", *, comp
     run = view.runs[side]
     assert run.opened is not None
     about = view.expected_s.get(side, 0.0)
-    if run.worked_s < about:
+    if run.workload_elapsed_s < about:
         total = f"{'/~' if compact else ' of about '}{max(1.0, about):.0f}"
     else:
         total = f"{'/' if compact else ' of at most '}{run.opened.duration_s:.0f}"
-    return f"{verb} {run.worked_s:.0f}{total} s".lstrip()
+    return f"{verb} {run.workload_elapsed_s:.0f}{total} s".lstrip()
 
 
 def short_run_state(view: IncidentView, side: str, verb: str = "running", *, compact: bool = False) -> Span:
@@ -91,7 +91,7 @@ def _verdict_text(run: RunView) -> Span:
 
 def elapsed_us(run: RunView) -> int:
     """Return how long the workload has been running, or ran."""
-    return int(run.worked_s * 1e6)
+    return int(run.workload_elapsed_s * 1e6)
 
 
 def state_of(process: ProcessSeen, run: RunView) -> str:
@@ -102,7 +102,7 @@ def state_of(process: ProcessSeen, run: RunView) -> str:
     return "left" if process.status >= 0 or with_the_run else "gone"
 
 
-def sign_of(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
+def process_glyph(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
     like = _NODE_STATE_SHOWN[state_of(process, run)]
     shape, plain, _ = SHAPES[like]
@@ -118,11 +118,11 @@ def proxied_processes(process: ProcessSeen) -> str:
     return " and ".join(process.between)
 
 
-def whom(run: RunView, fault: FaultSeen) -> str:
+def effective_target(run: RunView, fault: FaultSeen) -> str:
     """Return a fault's target without group members that exist only under other settings."""
     words = [word for word in fault.target.split() if word in run.processes or not _NUMBERED.fullmatch(word)]
     return " ".join(words) if any(word in run.processes for word in words) else fault.target
 
 
-def changed_by_hand(run: RunView) -> bool:
+def has_manual_actions(run: RunView) -> bool:
     return any(fault.step < 0 for fault in run.faults)

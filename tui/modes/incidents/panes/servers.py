@@ -6,9 +6,9 @@ before its latest restart is ignored.
 
 from __future__ import annotations
 
-from scenarios.watch.differences import text_of
+from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import ProcessSeen, RunView
-from tui.modes.incidents.panes.run_status import sign_of, state_of
+from tui.modes.incidents.panes.run_status import process_glyph, state_of
 from tui.modes.incidents.panes.values import style_of
 from tui.modes.incidents.state import IncidentState
 from tui.state import Span, UiState
@@ -44,7 +44,7 @@ def server_label(run: RunView, name: str, ui: UiState) -> list[Span]:
     chosen = name == ui.of(IncidentState).process
     activity = current_activity(run, name)
     return [
-        sign_of(process, run, ascii=ui.ascii),
+        process_glyph(process, run, ascii=ui.ascii),
         (name, "title+cursor" if chosen else "title"),
         *([(" ", ""), activity] if activity[0] else []),
     ]
@@ -92,4 +92,4 @@ def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]
 
 def _value(run: RunView, name: str, i: int) -> Span:
     sign, style = style_of(run, name, i)
-    return f"{text_of(run.rows[name][i].value)} {sign}".rstrip(), style
+    return f"{format_cell(run.rows[name][i].value)} {sign}".rstrip(), style

@@ -55,7 +55,11 @@ def _columns(view: IncidentView, shown: list[Toggle], place: str) -> list[int]:
 def _value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
     """Return a setting's display value, and whether it applies only to the next run."""
     next_one = view.settings(side).get(name, "")
-    later = side not in view.waiting and not view.goes_on(side) and next_one != view.shown_settings(side).get(name, "")
+    later = (
+        side not in view.waiting
+        and not view.accepts_commands(side)
+        and next_one != view.shown_settings(side).get(name, "")
+    )
     return (f"→{next_one}" if later else next_one), later
 
 
@@ -87,6 +91,6 @@ def _line(view: IncidentView, toggle: Toggle, ui: UiState, at: list[int], *, cho
         style = "warn" if later or changed else "accent" if toggle.broken != toggle.canonical else "dim"
         spans.append((value, f"{style}{'+cursor' if chosen and side == state.side else ''}"))
     pad(spans, at[-1])
-    live = toggle.hot and view.goes_on(state.side)
+    live = toggle.hot and view.accepts_commands(state.side)
     spans.append((LIVE if live else "live" if toggle.hot else "", "key" if live else "warn"))
     return spans

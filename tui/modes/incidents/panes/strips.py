@@ -12,10 +12,10 @@ from itertools import groupby
 
 import msgspec
 
-from scenarios.card.view import Column, Strip, holds
-from scenarios.watch.differences import text_of
+from scenarios.card.view import Column, Strip, evaluate_test
+from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.values import sign_and_style
+from tui.modes.incidents.panes.values import glyph_and_style
 from tui.state import Span
 from tui.widgets.drawing.spans import pad, width_of
 
@@ -72,8 +72,8 @@ def _strip(run: RunView, name: str, i: int) -> Strip:
 
 def _text(run: RunView, name: str, i: int) -> Span:
     cell = run.rows.get(name, {}).get(i)
-    sign, style = sign_and_style(run, name, i)
-    return (f"{text_of(cell.value)} {sign}".rstrip(), style) if cell is not None else ("·", "faint")
+    sign, style = glyph_and_style(run, name, i)
+    return (f"{format_cell(cell.value)} {sign}".rstrip(), style) if cell is not None else ("·", "faint")
 
 
 def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
@@ -96,7 +96,7 @@ def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
         elif at >= used:
             cells.append((SHADES[0], "faint"))
         else:
-            cells.append((SHADES[int(level)], "bad" if holds(column.bad, level) else "accent"))
+            cells.append((SHADES[int(level)], "bad" if evaluate_test(column.bad, level) else "accent"))
     return cells
 
 

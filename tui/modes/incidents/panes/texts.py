@@ -11,9 +11,9 @@ from difflib import SequenceMatcher
 from functools import lru_cache
 
 from scenarios.card.view import read_measure
-from scenarios.watch.differences import text_of
+from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.run_status import sign_of
+from tui.modes.incidents.panes.run_status import process_glyph
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import width_of
 
@@ -42,10 +42,10 @@ def rows(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
 
 def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, alike: bool) -> list[Span]:
     """Render an editor's name and sync state, followed by the metrics that fit completely."""
-    spans: list[Span] = [sign_of(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
+    spans: list[Span] = [process_glyph(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
     spans.append(("✓ in sync", "good") if alike else ("differs", "warn"))
     for i, cell in sorted(run.rows[name].items()):
-        figure = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (text_of(cell.value), "")]
+        figure = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
         is_text = i == column or read_measure(run.view.column[i])[0] == "words"
         if not is_text and cell.value is not None and width_of(spans) + width_of(figure) <= width:
             spans += figure
@@ -54,7 +54,7 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, ali
 
 def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], high: int) -> int:
     """Return the first line to show. All texts wrap identically until they diverge, so any one of them will do."""
-    divergence, _ = same_ends(min(texts.values()), max(texts.values()))
+    divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
     within = sum(end <= divergence for _, end in next(iter(ranges.values())))
     return max(0, min(within, max(map(len, ranges.values())) - high))
 
@@ -111,12 +111,12 @@ def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
     found = []
     for what, first, last, other_first, other_last in SequenceMatcher(None, mine, theirs, autojunk=False).get_opcodes():
         if what in ("replace", "delete"):
-            before, after = same_ends("".join(mine[first:last]), "".join(theirs[other_first:other_last]))
+            before, after = common_affix_lengths("".join(mine[first:last]), "".join(theirs[other_first:other_last]))
             found.append((starts[first] + before, starts[last] - after))
     return tuple(found)
 
 
-def same_ends(one: str, other: str) -> tuple[int, int]:
+def common_affix_lengths(one: str, other: str) -> tuple[int, int]:
     """Return the lengths of the common prefix and of the common suffix of the remainder."""
     least = min(len(one), len(other))
     before = next((i for i in range(least) if one[i] != other[i]), least)

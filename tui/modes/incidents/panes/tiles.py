@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from scenarios.watch.differences import text_of
+from scenarios.watch.differences import format_cell
 from scenarios.watch.run_view import RunView
-from tui.modes.incidents.panes.run_status import sign_of
-from tui.modes.incidents.panes.values import sign_and_style
+from tui.modes.incidents.panes.run_status import process_glyph
+from tui.modes.incidents.panes.values import glyph_and_style
 from tui.state import Span, UiState
 from tui.widgets.drawing.spans import clip, pad, width_of
 
@@ -70,9 +70,9 @@ def _title(run: RunView, known: Sequence[str], i: int, ui: UiState) -> list[Span
     """Render a tile's title with the number of bad rows, or else of good rows, or else of rows with a value."""
     column = run.view.column[i]
     process = run.processes.get(column.title)
-    signs = [sign_and_style(run, name, i) for name in known if _value(run, name, i) is not None]
+    signs = [glyph_and_style(run, name, i) for name in known if _value(run, name, i) is not None]
     worst = min(signs, key=lambda sign: STYLE_PRIORITY.index(sign[1]), default=("", ""))
-    spans = [sign_of(process, run, ascii=ui.ascii)] if process is not None else []
+    spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
     return [*spans, (column.title, "axis"), (f" {signs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
 
 
@@ -83,8 +83,8 @@ def _value(run: RunView, name: str, i: int) -> object:
 
 def _glyph(run: RunView, names: Sequence[str], i: int, wide: int) -> Span:
     """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
-    candidates = [(*sign_and_style(run, name, i), _value(run, name, i)) for name in names]
+    candidates = [(*glyph_and_style(run, name, i), _value(run, name, i)) for name in names]
     sign, style, value = next((one for one in candidates if one[1] == "bad"), None) or min(
         candidates, key=lambda one: one[2] is not None
     )
-    return ("·".ljust(wide), "faint") if value is None else ((sign or text_of(value)[:1]).ljust(wide), style)
+    return ("·".ljust(wide), "faint") if value is None else ((sign or format_cell(value)[:1]).ljust(wide), style)

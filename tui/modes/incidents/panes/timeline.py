@@ -15,9 +15,9 @@ from operator import attrgetter
 from msgspec.structs import replace
 
 from scenarios.watch.differences import rank_of_cell
-from scenarios.watch.run_view import BEAT_NS, FaultSeen, ProcessSeen, RunView, position_to_window, windows_of
-from tui.modes.incidents.panes.fault_text import fault_as_order
-from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, sign_of
+from scenarios.watch.run_view import BEAT_NS, FaultSeen, ProcessSeen, RunView, describe_window_position, windows_of
+from tui.modes.incidents.panes.fault_text import fault_as_command
+from tui.modes.incidents.panes.run_status import NAMES, elapsed_us, letter_of, process_glyph
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import SIDES, IncidentView
@@ -34,8 +34,8 @@ STEPS_S = (0.5, 1, 2, 5, 10, 20, 60, 120)
 TICK_CELLS = 8
 ABBREVIATION_MIN = 3  # letters
 YOURS = " (you)"
-HAND_CELLS = LABEL_CELLS - 1 - len(YOURS)
-LAST_WORDS_LEAST = 3  # rows
+MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(YOURS)
+TRACE_ROWS_MIN = 3  # rows
 LANES_LEAST = 3  # process lanes that take priority over the window lane
 # Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
@@ -158,7 +158,7 @@ def _lines_of_side(
 def _last_traces(run: RunView, name: str, scale: Scale, room: int) -> list[list[Span]]:
     """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
     said = [mark for mark in run.marks if mark.process == name]
-    if room < LAST_WORDS_LEAST or not said:
+    if room < TRACE_ROWS_MIN or not said:
         return []
     lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
     for mark in said[-(room - 1) :]:
@@ -213,7 +213,7 @@ def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
     # Use spec order, which is the same on both sides.
     faults = sorted(merge_typed_words(run.faults), key=lambda fault: (fault.step < 0, max(0, fault.step)))
     lanes: dict[tuple[bool, str], list[FaultSeen]] = {}
-    for kind in (partial(fault_as_order, run), attrgetter("do")):
+    for kind in (partial(fault_as_command, run), attrgetter("do")):
         lanes = {}
         for fault in faults:
             lanes.setdefault((fault.step < 0, kind(fault)), []).append(fault)
@@ -235,16 +235,18 @@ def merge_typed_words(faults: Iterable[FaultSeen]) -> list[FaultSeen]:
 
 def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
     """Name a lane's first fault and count the others. Use the compact form before truncating."""
-    more = len({fault_as_order(run, fault) for fault in faults}) - 1
-    full = fault_as_order(run, faults[0]) + (f" and {more} more" if more else "")
-    compact = fault_as_order(run, faults[0], compact=True) + (f" +{more}" if more else "")
+    more = len({fault_as_command(run, fault) for fault in faults}) - 1
+    full = fault_as_command(run, faults[0]) + (f" and {more} more" if more else "")
+    compact = fault_as_command(run, faults[0], compact=True) + (f" +{more}" if more else "")
     return full if len(full) <= cells else _clipped(compact, cells)
 
 
 def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Span]:
     manual = faults[0].step < 0
     # Label manual faults, so that color is not the only signal.
-    said = f"{_lane_name(run, faults, HAND_CELLS)}{YOURS}" if manual else _lane_name(run, faults, LABEL_CELLS - 1)
+    said = (
+        f"{_lane_name(run, faults, MANUAL_LABEL_CELLS)}{YOURS}" if manual else _lane_name(run, faults, LABEL_CELLS - 1)
+    )
     spans = _label(said, "accent" if manual else "warn")
     cells = [" "] * scale.cells
     for fault in faults:
@@ -268,7 +270,9 @@ def _hits_and_duration(run: RunView, fault: FaultSeen) -> str:
         if fault.ended_ns != fault.landed_ns
         else ""
     )
-    return " · ".join(filter(None, (f"×{fault.hits}" if fault.hits else "", lasted, position_to_window(run, fault))))
+    return " · ".join(
+        filter(None, (f"×{fault.hits}" if fault.hits else "", lasted, describe_window_position(run, fault)))
+    )
 
 
 def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
@@ -288,7 +292,7 @@ def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
 
 
 def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chosen: bool) -> list[Span]:
-    sign, style = sign_of(process, run, ascii=ui.ascii)
+    sign, style = process_glyph(process, run, ascii=ui.ascii)
     over = "+cursor" if chosen else ""
     said = str(process.pid) if process.pid and not ui.presenting else ""
     name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
@@ -301,10 +305,10 @@ def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chos
     else:
         spans += [(name, f"title{over}"), state, (f"{said:<{PID_CELLS}}"[:PID_CELLS], "dim")]
     assert width_of(spans) == LABEL_CELLS, "process and fault lanes must align"
-    return [*spans, *course_cells(run, process, scale)]
+    return [*spans, *lane_cells(run, process, scale)]
 
 
-def course_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
+def lane_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
     """Render a process lane without its label."""
     cells = [(" ", "")] * scale.cells
     for i, span in enumerate(process.spans):

@@ -6,7 +6,7 @@ A bad value that occurs on both sides, or in a run that passed, is shown as an e
 from __future__ import annotations
 
 from scenarios.card.view import Column, read_measure
-from scenarios.watch.differences import rank_of, rank_of_cell, text_of
+from scenarios.watch.differences import format_cell, rank_of, rank_of_cell
 from scenarios.watch.run_view import RunView
 from tui.widgets.drawing.spans import bar
 
@@ -21,7 +21,7 @@ def style_of(run: RunView, name: str, i: int) -> tuple[str, str]:
     return CAUSED_BY_FAULT if rank < 0 and _is_caused_by_fault(run, name, i) else _STYLES[rank]
 
 
-def counter_sign_and_style(run: RunView, i: int) -> tuple[str, str]:
+def counter_glyph_and_style(run: RunView, i: int) -> tuple[str, str]:
     """Return the glyph and style of a counter."""
     counter = run.view.counter[i]
     rank = rank_of(counter, run.counters[i].compared)
@@ -35,7 +35,7 @@ def _may_still_suffice(counter: Column) -> bool:
     return read_measure(counter)[0] in ("count", "sum") and not counter.stage and counter.bad.startswith("<")
 
 
-def sign_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
+def glyph_and_style(run: RunView, name: str, i: int) -> tuple[str, str]:
     """Return the glyph and style of a row's value in column `i`."""
     rank = rank_of_cell(run, name, i)
     if rank < 0 and _is_caused_by_fault(run, name, i):
@@ -57,5 +57,5 @@ def _is_caused_by_fault(run: RunView, name: str, i: int) -> bool:
 def value_with_gauge(column: Column, value: object) -> str:
     """Format a value, with an aligned bar if the column defines a gauge maximum."""
     if not column.gauge or not isinstance(value, int | float):
-        return text_of(value)
-    return f"{text_of(value).rjust(len(f'{column.gauge:g}'))} {bar(value / column.gauge, GAUGE_CELLS)}"
+        return format_cell(value)
+    return f"{format_cell(value).rjust(len(f'{column.gauge:g}'))} {bar(value / column.gauge, GAUGE_CELLS)}"

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import chain
 
-from scenarios.card.view import View, rule_in_words
+from scenarios.card.view import View, rule_display_name
 from scenarios.records.outcome import Outcome
 from tui.modes.incidents.panes.run_status import NAMES, run_state_text
 from tui.modes.incidents.state import IncidentState
 from tui.modes.incidents.view import IncidentView
 from tui.state import Row, Span, UiState
-from tui.widgets.drawing.blocks import whole_ones
-from tui.widgets.drawing.spans import figure, fit, grouped, width_of, wrapped
+from tui.widgets.drawing.blocks import visible_blocks
+from tui.widgets.drawing.spans import fit, group_digits, grouped, width_of, wrapped
 
 LINES_MAX = 8
 VIOLATIONS_LEAST = 3
@@ -34,7 +34,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     outcome = run.outcome
     entries = [*head, *_rules(run.view, outcome, width - width_of(head))]
-    figures: list[Span] = [(f"   {name} {figure(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()]
+    figures: list[Span] = [
+        (f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
+    ]
     lines: list[Sequence[Span]] = [_drop_overflow([*entries, *figures], width, kept=len(entries))]
     found = _violations(outcome, ui, width)
     least = min(len(found), VIOLATIONS_LEAST)  # violations take priority over conditions
@@ -42,14 +44,14 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         lines += part
     room = height - len(lines)
     if found:
-        shown = whole_ones(found, min(state.finding, len(found) - 1), room)
+        shown = visible_blocks(found, min(state.finding, len(found) - 1), room)
         lines += chain(*(found[i] for i in shown))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
 def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[Row]]:
     """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
-    entries = [(trouble, " ! ", "bad", "bad") for trouble in outcome.troubles()]
+    entries = [(trouble, " ! ", "bad", "bad") for trouble in outcome.problems()]
     entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
     ]
@@ -71,7 +73,9 @@ def _rules(view: View, outcome: Outcome, room: int) -> list[Span]:
     """List the violated rules that fit completely, most frequent first, and count the rest."""
     rules = sorted(outcome.violations.by_rule.items(), key=lambda rule: -rule[1])
     for shown in range(len(rules), 0, -1):
-        summary = "   " + ", ".join(f"{grouped(count)} × {rule_in_words(view, rule)}" for rule, count in rules[:shown])
+        summary = "   " + ", ".join(
+            f"{grouped(count)} × {rule_display_name(view, rule)}" for rule, count in rules[:shown]
+        )
         summary += f" +{len(rules) - shown}" if shown < len(rules) else ""
         if width_of([(summary, "")]) <= room:
             return [(summary, "bad")]

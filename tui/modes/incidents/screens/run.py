@@ -79,12 +79,12 @@ class RunScreen(ModeScreen):
         self.set_class(compared, "-compares")
         return super().repaint(view, ui, position)
 
-    def crowd(self, view: View) -> int:
+    def item_count(self, view: View) -> int:
         """Return the number of timeline lanes for processes and faults."""
         assert isinstance(view, IncidentView)
         return max((len(run.processes) + min(3, len(run.faults)) for run in view.runs.values()), default=0)
 
-    def beside(self, pane: str, view: View, room: int) -> Row:
+    def title_suffix(self, pane: str, view: View, room: int) -> Row:
         """Return a pane's subtitle: a key hint, the timeline's legend, or a run's settings with changed ones first."""
         assert isinstance(view, IncidentView)
         if pane == "differences":
@@ -95,7 +95,7 @@ class RunScreen(ModeScreen):
             return ()
         toggles = sorted(differing_toggles(view, pane), key=lambda toggle: toggle[2] != "warn")
         labels = tuple((f"  {name}={value}", style) for name, value, style in toggles)
-        labels = (("  earlier run", "warn"), *labels) if view.earlier(pane) else labels
+        labels = (("  earlier run", "warn"), *labels) if view.is_from_earlier_session(pane) else labels
         return whole_parts(labels, room)
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:

@@ -15,7 +15,7 @@ from tui.widgets.drawing.spans import duration
 
 # A write pending this long indicates a disk problem. Healthy writes take a few milliseconds at most.
 DISK_BUSY_US: Micros = 50_000
-LOSS_WORTH_TELLING = 0.05
+NOTABLE_LOSS = 0.05
 # Up to this many missing entries count as in flight.
 CATCHING_UP = 50
 
@@ -46,7 +46,7 @@ def _link_trouble(link: LinkFault) -> str:
     where = f"link {link.source}→{link.target}"
     if link.delay_us or link.jitter_us:
         return f"{where} delayed by {duration(link.delay_us)} (#{link.lease})"
-    if link.loss >= LOSS_WORTH_TELLING:
+    if link.loss >= NOTABLE_LOSS:
         return f"{where} drops {link.loss:.0%} (#{link.lease})"
     if link.bytes_per_s:
         return f"{where} throttled to {link.bytes_per_s} B/s (#{link.lease})"
@@ -69,7 +69,7 @@ def disk_cause(view: ClusterView, name: NodeId) -> str:
     return ""
 
 
-def why_silent(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
+def lag_cause(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
     """Explain why a follower lags, or return "" if it is up to date or its entries are in flight."""
     known = (
         process_cause(view, peer.node)

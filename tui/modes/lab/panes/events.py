@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.telemetry.view import ClusterView, display_tag
-from tui.modes.lab.panes.folding import CROWD_LEAST, Folded
-from tui.modes.lab.panes.log_lines import chosen, shown
+from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup
+from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, clock, fit, whole_clauses, width_of, window_around, wrapped
 
@@ -44,12 +44,12 @@ KIND_STYLES = {
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the events that match the filter, around the selected one."""
-    lines = shown(view, ui)
+    lines = filtered_lines(view, ui)
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero = view.lab.at_us if view.lab else 0
-    who_cells = 7 if len(view.nodes) >= CROWD_LEAST else 6
-    here = chosen(lines, ui)
+    who_cells = 7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6
+    here = selected_index(lines, ui)
     entries = {
         place: _entry(lines[place], zero, width, who_cells, marked=place == here and not ui.follow)
         for place in window_around(len(lines), here, height)
@@ -60,7 +60,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return [row for entry in entries.values() for row in entry][:height]
 
 
-def _entry(line: Folded, zero_us: int, width: int, who_cells: int, *, marked: bool) -> list[Row]:
+def _entry(line: LineGroup, zero_us: int, width: int, who_cells: int, *, marked: bool) -> list[Row]:
     """Draw an event's time, node, kind and text in one or two rows. The repeat count is always visible."""
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10

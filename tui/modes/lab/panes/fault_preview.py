@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from cluster.commands import Roster, parse, resolve
 from cluster.commands.model import Cut, CutShape, Isolate, Throttle
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.faults.plan import FaultPlan, LinkFault, sides_of
+from cluster.faults.plan import FaultPlan, LinkFault, partition_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.state import LabState
 from tui.state import PreviewLine, UiState, hints
@@ -22,7 +22,7 @@ def targets(view: ClusterView, ui: UiState) -> tuple[NodeId, ...]:
     return tuple(sorted_by_number(marked)) or ((state.cursor,) if state.cursor in view.nodes else ())
 
 
-def cut_text(ui: UiState, roster: Roster) -> str:
+def partition_command(ui: UiState, roster: Roster) -> str:
     """Return a command that partitions the marked nodes from the rest.
 
     Without marks, it partitions a minority that includes the leader, so that the majority holds an election. Raise
@@ -59,7 +59,7 @@ def preview(text: str, roster: Roster) -> tuple[PreviewLine, ...]:
 def _sides_after(text: str, roster: Roster) -> tuple[tuple[NodeId, ...], ...]:
     pairs = {*roster.severed, *parse(text).resolved(roster).links_touched(roster)}
     links = tuple(LinkFault(source=a, target=b, cut=True) for a, b in sorted(pairs))
-    return sides_of(FaultPlan(links=links), roster.nodes)
+    return partition_sides(FaultPlan(links=links), roster.nodes)
 
 
 def _side_line(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLine:

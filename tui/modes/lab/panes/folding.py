@@ -23,7 +23,7 @@ from tui.widgets.drawing.spans import duration
 QUIET_US: Micros = 1_000_000
 LATE_US: Micros = 100_000
 LONG_US: Micros = 1_000_000  # groups that span this long show their duration
-CROWD_LEAST = 16  # the minimum size of a large cluster
+LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
 _CONTRARY: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
@@ -36,7 +36,7 @@ _NUMBER = re.compile(r"(?<![\w.])\d+(?P<fraction>\.\d+)?(?!\w)(?=(?P<unit> m?s\b
 _MEASURE_MARK = "\0"
 
 
-class Folded(NamedTuple):
+class LineGroup(NamedTuple):
     """A group of `times` similar lines. `nodes` lists the reporting nodes in order of first appearance."""
 
     first_us: Micros
@@ -82,9 +82,9 @@ class _Fold:
             self.least[place] = min(self.least[place], measure, key=float)
             self.most[place] = max(self.most[place], measure, key=float)
 
-    def result(self) -> Folded:
+    def result(self) -> LineGroup:
         first = self.first
-        return Folded(
+        return LineGroup(
             first.at_us, self.last.at_us, tuple(self.nodes), first.kind, self._text(), first.fault, self.times
         )
 
@@ -98,14 +98,14 @@ class _Fold:
         return re.sub(rf"\b{re.escape(self.first.subject)}\b", lambda _: subjects, text, count=1)
 
 
-def folded(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[Folded, ...]:
-    """Group similar lines, oldest first. Set `crowd` for a cluster of at least `CROWD_LEAST` nodes."""
+def group_lines(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[LineGroup, ...]:
+    """Group similar lines, oldest first. Set `crowd` for a cluster of at least `LARGE_CLUSTER_MIN` nodes."""
     return _folded(tuple(lines), crowd)
 
 
 # Most frames have an unchanged log, and hashing it costs about 1% of folding it.
 @lru_cache(maxsize=3)
-def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[Folded, ...]:
+def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[LineGroup, ...]:
     folds: list[_Fold] = []
     growing: dict[tuple[str, int, str], _Fold] = {}
     for line in lines:
@@ -124,9 +124,9 @@ def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[Folded, ...]:
     return tuple(_sort_by_event_time(fold.result() for fold in folds))
 
 
-def _sort_by_event_time(told: Iterable[Folded]) -> list[Folded]:
+def _sort_by_event_time(told: Iterable[LineGroup]) -> list[LineGroup]:
     """Sort groups by event time, moving none by `LATE_US` or more."""
-    ordered: list[Folded] = []
+    ordered: list[LineGroup] = []
     for fold in told:
         place = len(ordered)
         while place and 0 < ordered[place - 1].first_us - fold.first_us < LATE_US:

@@ -12,12 +12,12 @@ import re
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Belief, NodeState
-from cluster.telemetry.quorum import cut_links, present_leader, quorum_of, reach, voters_of
+from cluster.telemetry.quorum import blocked_links, current_leader, quorum_size, reachable_voters, voters_of
 from cluster.telemetry.view import ClusterView, LogLine, NodeView, display_tag
-from tui.modes.lab.connectivity import has_quorum_contact, left_us, side_letter, split
+from tui.modes.lab.connectivity import has_quorum_contact, is_partitioned, remaining_us, side_letter
 from tui.modes.lab.panes.causes import disk_cause
 from tui.modes.lab.panes.events import KIND_STYLES
-from tui.modes.lab.panes.folding import folded
+from tui.modes.lab.panes.folding import group_lines
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, state_name, states_of
@@ -74,7 +74,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
     state = states_of(view)[node.node]
     letter = side_letter(node.side)
     spans: list[Span] = [(f"{shape(state, ui.ascii)} {node.node} ", state), (state_name(node, state), state)]
-    if split(view):
+    if is_partitioned(view):
         spans.append((f"  side {letter}", f"side.{letter.lower()}"))
     if node.node not in voters_of(view):
         spans.append(("  non-voting member", "dim"))
@@ -121,8 +121,8 @@ def _process_facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     why = f": {node.why}" if node.why and node.process != "up" else ""
     lines = _fact("process", f"{words}{since}{pid}{life}{why}", width, "good" if node.process == "up" else "warn")
     if node.node in voters_of(view) and node.process == "up":
-        reached = reach(view, cut_links(view), node.node)
-        quorum = quorum_of(view)
+        reached = reachable_voters(view, blocked_links(view), node.node)
+        quorum = quorum_size(view)
         text = f"{listed(reached, 9)}: {len(reached)} of {len(voters_of(view))} voters, {quorum} needed"
         lines += _fact("reaches", text, width, "" if len(reached) >= quorum else "bad")
     return lines
@@ -132,7 +132,7 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
     """Describe the role that the node reports and whether it is stale. Return the text and its style."""
     if state.role == "observer":
         return "observer (gossip only)", ""
-    leader = present_leader(view)
+    leader = current_leader(view)
     vote = f"voted for {'itself' if state.vote == node.node else state.vote}" if state.vote else "has not voted"
     if state.role == "leader":
         stale = leader is not None and leader.term > state.term
@@ -151,7 +151,7 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
 def _log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
     open_entries = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
-    doomed = first_overwritten_index(state, present_leader(view))
+    doomed = first_overwritten_index(state, current_leader(view))
     if doomed is not None:
         lost = state.last_index - doomed + 1
         return f"{text}; {count(lost, 'entry', 'entries')} from index {doomed} will be overwritten", width, "bad"
@@ -196,7 +196,7 @@ def _faults(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     lines: list[Row] = []
     for number, active in sorted(view.faults.items(), reverse=True):
         if node.node in active.fault.targets:
-            left = f"{duration(left_us(view, active.fault))} left" if active.fault.until_us else "until healed"
+            left = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
             lines += _fact(f"fault #{number}", f"{display_command(active.fault.text)}, {left}", width, "warn")
     return lines
 
@@ -258,7 +258,7 @@ def _events_of_node(view: ClusterView, node: NodeView, width: int) -> list[Row]:
     """Return the node's own events and those that name it, newest first. Similar events share a row."""
     zero = view.lab.at_us if view.lab is not None else 0
     lines: list[Row] = [(("events, newest first", "axis"),)]
-    related = folded(line for line in view.log if line.node == node.node or _mentions(line, node.node))
+    related = group_lines(line for line in view.log if line.node == node.node or _mentions(line, node.node))
     for line in reversed(related[-EVENTS_MAX:]):
         reporters = [name for name in line.nodes if name]
         who = (

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from cluster.core.types import Micros
 from cluster.telemetry.view import ClusterView, LogLine, display_tag
-from tui.modes.lab.panes.folding import CROWD_LEAST, Folded, folded
+from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.state import LabState
 from tui.state import UiState
 from tui.widgets.drawing.spans import clock
@@ -16,10 +16,12 @@ from tui.widgets.drawing.spans import clock
 Key = tuple[Micros, int]
 
 
-def shown(view: ClusterView, ui: UiState) -> tuple[Folded, ...]:
+def filtered_lines(view: ClusterView, ui: UiState) -> tuple[LineGroup, ...]:
     """Return the grouped lines that match the filter, oldest first."""
     wanted = line_filter(view, ui)
-    return folded(view.log if not ui.filter.split() else filter(wanted, view.log), crowd=len(view.nodes) >= CROWD_LEAST)
+    return group_lines(
+        view.log if not ui.filter.split() else filter(wanted, view.log), crowd=len(view.nodes) >= LARGE_CLUSTER_MIN
+    )
 
 
 def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
@@ -35,7 +37,7 @@ def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
     return wanted
 
 
-def line_keys(lines: Sequence[Folded]) -> list[Key]:
+def line_keys(lines: Sequence[LineGroup]) -> list[Key]:
     """Return the `Key` of each line."""
     met = Counter[Micros]()
     keys = []
@@ -45,7 +47,7 @@ def line_keys(lines: Sequence[Folded]) -> list[Key]:
     return keys
 
 
-def chosen(lines: Sequence[Folded], ui: UiState) -> int:
+def selected_index(lines: Sequence[LineGroup], ui: UiState) -> int:
     """Return the index of the selected line: the newest while following, or the next older one if it is gone."""
     state = ui.of(LabState)
     if ui.follow or not lines:
@@ -56,7 +58,7 @@ def chosen(lines: Sequence[Folded], ui: UiState) -> int:
     return max((place for place, key in enumerate(keys) if key <= state.line), default=0)
 
 
-def line_moved_to(lines: Sequence[Folded], ui: UiState, by: int) -> Key | None:
+def line_moved_to(lines: Sequence[LineGroup], ui: UiState, by: int) -> Key | None:
     """Return the key of the line `by` places further, or None past the newest line, where following resumes."""
-    place = (len(lines) if ui.follow else chosen(lines, ui)) + by
+    place = (len(lines) if ui.follow else selected_index(lines, ui)) + by
     return line_keys(lines)[max(0, place)] if place < len(lines) else None

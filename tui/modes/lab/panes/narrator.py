@@ -14,20 +14,20 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import NodeState
 from cluster.telemetry.quorum import (
     NO_WRITES,
-    best_reach,
+    blocked_links,
     can_store,
-    cut_links,
-    present_leader,
-    quorum_of,
-    quorums,
-    reach,
-    running,
-    unable_to_store,
+    current_leader,
+    faulty_disks,
+    is_running,
+    largest_voter_group,
+    quorum_size,
+    quorum_statuses,
+    reachable_voters,
     voters_of,
 )
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import side_letter, split
+from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.recent_events import just_now
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import states_of
@@ -103,8 +103,8 @@ def situation(view: ClusterView) -> Hashable:
     """Identify what the sentence describes. The result stays equal while only a backlog or an elapsed time changes."""
     rule, (text, _) = _first_matching_rule(view)
     if rule is _no_write_commits:
-        stalled = [(quorum.leader, quorum.count) for quorum in quorums(view) if quorum.word == NO_WRITES]
-        return rule, stalled[0], tuple(sorted(unable_to_store(view).items()))
+        stalled = [(quorum.leader, quorum.count) for quorum in quorum_statuses(view) if quorum.word == NO_WRITES]
+        return rule, stalled[0], tuple(sorted(faulty_disks(view).items()))
     if rule is _catching_up:
         leader = _leader(view)
         return rule, _furthest_behind(view)[0], leader.node, leader.term
@@ -154,8 +154,8 @@ def _starting(view: ClusterView) -> Sentence | None:
 
 def _too_few_voters(view: ClusterView) -> Sentence | None:
     voters = voters_of(view)
-    needed = quorum_of(view)
-    up = sum(1 for voter in voters if running(view.nodes[voter]))
+    needed = quorum_size(view)
+    up = sum(1 for voter in voters if is_running(view.nodes[voter]))
     if up >= needed:
         return None
     missing = needed - up
@@ -167,17 +167,17 @@ def _too_few_voters(view: ClusterView) -> Sentence | None:
 
 
 def _leaderless(view: ClusterView) -> Sentence | None:
-    if present_leader(view) is not None:
+    if current_leader(view) is not None:
         return None
-    together = len(best_reach(view, cut_links(view)))
-    needed = quorum_of(view)
+    together = len(largest_voter_group(view, blocked_links(view)))
+    needed = quorum_size(view)
     if together < needed:
         return (
             f"No leader can be elected: the largest connected group has {count(together, 'voter')}, "
             f"and quorum is {needed}.",
             "bad",
         )
-    storing = sum(can_store(view, voter) for voter in best_reach(view, cut_links(view)))
+    storing = sum(can_store(view, voter) for voter in largest_voter_group(view, blocked_links(view)))
     if storing < needed:
         able = f"only {storing}" if storing else "none"
         return (
@@ -190,17 +190,17 @@ def _leaderless(view: ClusterView) -> Sentence | None:
 
 def _no_write_commits(view: ClusterView) -> Sentence | None:
     """Report a leader that has quorum contact but cannot persist writes."""
-    stuck = next((quorum for quorum in quorums(view) if quorum.word == NO_WRITES), None)
+    stuck = next((quorum for quorum in quorum_statuses(view) if quorum.word == NO_WRITES), None)
     if stuck is None:
         return None
     leader = view.nodes[stuck.leader].state
     waits = leader.last_index - leader.commit if leader is not None else 0
     wait = f" {count(waits, 'write')} pending, none lost." if waits > 0 else ""
     stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
-    if stuck.count < quorum_of(view):
+    if stuck.count < quorum_size(view):
         return (
             f"{stalled} {stuck.count} of {len(voters_of(view))} voters can write to disk, "
-            f"{quorum_of(view)} needed.{wait}",
+            f"{quorum_size(view)} needed.{wait}",
             "bad",
         )
     return f"{stalled}{wait}", "bad"
@@ -213,11 +213,11 @@ def _stale_leader(view: ClusterView) -> Sentence | None:
         return None
     node = view.nodes[stale[0]]
     assert node.state is not None
-    met = len(reach(view, cut_links(view), node.node))
-    where = f" (side {side_letter(node.side)})" if split(view) else ""
+    met = len(reachable_voters(view, blocked_links(view), node.node))
+    where = f" (side {side_letter(node.side)})" if is_partitioned(view) else ""
     return (
         f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {met} of "
-        f"{len(voters_of(view))} voters and needs {quorum_of(view)}, so writes sent to it cannot commit.",
+        f"{len(voters_of(view))} voters and needs {quorum_size(view)}, so writes sent to it cannot commit.",
         "warn",
     )
 
@@ -226,14 +226,14 @@ def _leader_troubled(view: ClusterView) -> Sentence | None:
     """Report a leader that is paused, has lost its quorum, or has a stalled disk."""
     leader = _leader(view)
     node = view.nodes[leader.node]
-    needed = quorum_of(view)
+    needed = quorum_size(view)
     if node.process == "paused":
         return (
             f"Leader {leader.node} (term {leader.term}) is paused. "
             "Without its heartbeats, the followers elect a new leader.",
             "warn",
         )
-    met = len(reach(view, cut_links(view), leader.node))
+    met = len(reachable_voters(view, blocked_links(view), leader.node))
     if met < needed:
         return (
             f"Leader {leader.node} (term {leader.term}) reaches only {met} of {len(voters_of(view))} voters "
@@ -246,13 +246,13 @@ def _leader_troubled(view: ClusterView) -> Sentence | None:
 
 
 def _network_cut(view: ClusterView) -> Sentence | None:
-    cuts = cut_links(view)
+    cuts = blocked_links(view)
     if not cuts:
         return None
     leader = _leader(view)
-    if not split(view):
+    if not is_partitioned(view):
         return _cut_without_sides(view, leader, len(cuts))
-    met = len(reach(view, cuts, leader.node))
+    met = len(reachable_voters(view, cuts, leader.node))
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
     tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
     return (
@@ -265,7 +265,7 @@ def _network_cut(view: ClusterView) -> Sentence | None:
 def _cut_without_sides(view: ClusterView, leader: NodeState, links: int) -> Sentence:
     what = f"{links} one-way links are blocked"
     if links == 1:
-        ((source, target),) = cut_links(view)
+        ((source, target),) = blocked_links(view)
         what = f"messages from {source} to {target} are dropped"
     return (
         f"Partial partition: {what}, but no node is isolated. {leader.node} is the leader in term {leader.term}.",
@@ -350,7 +350,7 @@ def _healthy(view: ClusterView) -> Sentence | None:
     if view.lab is not None and view.lab.mistakes:
         bugs = f"Injected bug{'s' if len(view.lab.mistakes) > 1 else ''}: {listed(view.lab.mistakes)}"
         return f"{leader.node} is the leader in term {leader.term}. {bugs}. Inject faults and watch the checks.", "warn"
-    durable = f"Every acknowledged write is on at least {count(quorum_of(view), 'disk')}."
+    durable = f"Every acknowledged write is on at least {count(quorum_size(view), 'disk')}."
     return f"Healthy: {leader.node} is the leader in term {leader.term}. {durable}", "good"
 
 
@@ -387,14 +387,14 @@ HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
 
 
 def _leader(view: ClusterView) -> NodeState:
-    leader = present_leader(view)
+    leader = current_leader(view)
     assert leader is not None, "an earlier rule matches when there is no leader"
     return leader
 
 
 def _describe_leader(view: ClusterView) -> str:
     """Describe the current leader and any stale leaders."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     if leader is None:
         asking = [node for node, state in states_of(view).items() if state == "candidate"]
         return f"No leader{f': {listed(asking)} is requesting votes' if len(asking) == 1 else ''}."
@@ -406,15 +406,15 @@ def _describe_leader(view: ClusterView) -> str:
     if stale:
         unaware = f"{listed(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
         return f"{listed([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
-    met = len(reach(view, cut_links(view), node))
+    met = len(reachable_voters(view, blocked_links(view), node))
     return f"Leader {node} (term {term}) reaches {met} of {len(voters_of(view))} voters."
 
 
 def _fault_tolerance(view: ClusterView) -> str:
     """Describe how many more voter failures the cluster tolerates."""
     voters = voters_of(view)
-    up = sum(1 for voter in voters if running(view.nodes[voter]))
-    spare = up - quorum_of(view)
+    up = sum(1 for voter in voters if is_running(view.nodes[voter]))
+    spare = up - quorum_size(view)
     left = (
         "one more failure stops all writes" if spare == 0 else f"the cluster tolerates {count(spare, 'more failure')}"
     )

@@ -12,18 +12,18 @@ from msgspec.structs import replace
 from cluster.commands import display_command
 from cluster.core.types import NodeId
 from cluster.telemetry.check_names import display_check
-from cluster.telemetry.quorum import present_leader, voters_of
+from cluster.telemetry.quorum import current_leader, voters_of
 from cluster.telemetry.view import ClusterView, display_tag
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import left_us, side_letter, split
+from tui.modes.lab.connectivity import is_partitioned, remaining_us, side_letter
 from tui.modes.lab.panes import why
 from tui.modes.lab.panes.causes import disk_cause, process_cause
-from tui.modes.lab.panes.folding import CROWD_LEAST, Folded, folded
+from tui.modes.lab.panes.folding import LARGE_CLUSTER_MIN, LineGroup, group_lines
 from tui.modes.lab.panes.narrator import sentence_and_hint
 from tui.widgets.drawing.node_glyphs import state_name, states_of
 from tui.widgets.drawing.spans import count, duration, listed
 
-EVENTS_TOLD = 12
+EVENTS_MAX = 12
 
 _UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
 _CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
@@ -60,15 +60,15 @@ def plain(text: str) -> str:
     return _AMOUNT.sub(lambda found: f"{found[1]} {_UNITS[found[2]]}{'' if found[1] == '1' else 's'}", text).strip()
 
 
-def ended(text: str) -> str:
+def with_full_stop(text: str) -> str:
     """Add a full stop if the text has no final punctuation."""
     return text if text.endswith((".", "?", "!")) else f"{text}."
 
 
-def standing(view: ClusterView) -> list[str]:
+def describe_status(view: ClusterView) -> list[str]:
     """Summarize the lab: the narration, running nodes, active faults and check results."""
     (text, _), hint = sentence_and_hint(view)
-    lines = [f"{ended(text)} {hint.command}" if hint is not None else ended(text)]
+    lines = [f"{with_full_stop(text)} {hint.command}" if hint is not None else with_full_stop(text)]
     if view.lab is None or view.closed:
         return lines
     running = sum(node.process == "up" for node in view.nodes.values())
@@ -91,7 +91,7 @@ def _verdict_sentence(view: ClusterView) -> str:
         if light.state == "violated"
     ]
     if red:
-        return f"{len(red)} of {len(states)} checks failed. {' '.join(map(ended, red))}"
+        return f"{len(red)} of {len(states)} checks failed. {' '.join(map(with_full_stop, red))}"
     unknown = states.count("unknown")
     return f"{unknown} of {len(states)} checks are inconclusive." if unknown else f"All {len(states)} checks pass."
 
@@ -99,11 +99,11 @@ def _verdict_sentence(view: ClusterView) -> str:
 def reasons(view: ClusterView) -> list[str]:
     """Return the explanations of the WHY pane. Include rejected votes only while there is no leader."""
     refused: list[why.Line] = []
-    if present_leader(view) is not None:
-        refused = why.refusals(view)
+    if current_leader(view) is not None:
+        refused = why.vote_rejections(view)
     elif view.reigns:
         view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.reigns[-1].ended_us))
-    return [plain(ended(text)) for block in why.blocks(view) if block != refused for text, _ in block]
+    return [plain(with_full_stop(text)) for block in why.blocks(view) if block != refused for text, _ in block]
 
 
 def nodes(view: ClusterView) -> list[str]:
@@ -116,7 +116,7 @@ def node(view: ClusterView, name: NodeId) -> str:
     known = view.nodes[name]
     state = states_of(view)[name]
     own = known.state
-    side = f", on side {side_letter(known.side)}" if split(view) else ""
+    side = f", on side {side_letter(known.side)}" if is_partitioned(view) else ""
     voter = "" if name in voters_of(view) else ", non-voting"
     if known.process != "up" or own is None:
         verb = "has been" if known.process in ("down", "paused") else "is"
@@ -142,17 +142,17 @@ def faults(view: ClusterView) -> list[str]:
         return ["No active faults."]
     told = []
     for number, held in sorted(view.faults.items()):
-        left = f"{duration(left_us(view, held.fault))} left" if held.fault.until_us else "until healed"
+        left = f"{duration(remaining_us(view, held.fault))} left" if held.fault.until_us else "until healed"
         told.append(plain(f"Fault {number}: {display_command(held.fault.text)}, {left}."))
     return told
 
 
-def happened(view: ClusterView) -> list[str]:
+def describe_events(view: ClusterView) -> list[str]:
     """List the most recent events, oldest first, with similar events grouped."""
     zero_us = view.lab.at_us if view.lab is not None else 0
-    lines = folded(view.log, crowd=len(view.nodes) >= CROWD_LEAST)[-EVENTS_TOLD:]
+    lines = group_lines(view.log, crowd=len(view.nodes) >= LARGE_CLUSTER_MIN)[-EVENTS_MAX:]
     return [plain(f"At {duration(line.first_us - zero_us)}, {_describe_event(line)}.") for line in lines]
 
 
-def _describe_event(line: Folded) -> str:
+def _describe_event(line: LineGroup) -> str:
     return f"{listed(line.nodes) or 'the lab'}, {display_tag(line.kind).lower()}: {line.text}{line.tail}"

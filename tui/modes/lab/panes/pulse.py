@@ -6,9 +6,9 @@ Only voters count towards a quorum. Fifty nodes fit in 80 columns; the metrics a
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, Quorum, quorums, voters_of
+from cluster.telemetry.quorum import NO_LEADER, NO_QUORUM, NO_WRITES, QUORUM, QuorumStatus, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import highest_term, side_letter, split
+from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter
 from tui.modes.lab.panes.suspicion import most_suspected, reports
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
@@ -22,7 +22,9 @@ SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     states = states_of(view)
     spans: list[Span] = [(" ", "")]
-    for number, (side, quorum) in enumerate(zip(view.sides or (tuple(view.nodes),), quorums(view), strict=True)):
+    for number, (side, quorum) in enumerate(
+        zip(view.sides or (tuple(view.nodes),), quorum_statuses(view), strict=True)
+    ):
         if number:
             spans.append((" ╳╳ " if not ui.ascii else " XX ", "bad"))
         spans += _side(view, ui, states, number, side, quorum)
@@ -34,14 +36,19 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _side(
-    view: ClusterView, ui: UiState, states: dict[NodeId, str], number: int, side: tuple[NodeId, ...], quorum: Quorum
+    view: ClusterView,
+    ui: UiState,
+    states: dict[NodeId, str],
+    number: int,
+    side: tuple[NodeId, ...],
+    quorum: QuorumStatus,
 ) -> list[Span]:
     voters = voters_of(view)
     spans: list[Span] = []
-    if split(view):
+    if is_partitioned(view):
         spans.append((f"{side_letter(number)} ", f"{side_style(number)}+bold"))
     spans += [(f"{quorum.count}/{len(voters)} ", "dim"), (quorum.word, VERDICTS[quorum.word])]
-    spans += [(f", {quorum.why}", VERDICTS[quorum.word])] if quorum.why and not split(view) else []
+    spans += [(f", {quorum.why}", VERDICTS[quorum.word])] if quorum.why and not is_partitioned(view) else []
     spans.append((" [", "faint"))
     order = [n for n in side if n in voters] + [n for n in side if n not in voters]
     spans += [(shape(states[node], ui.ascii), states[node]) for node in order if node in states]
@@ -79,14 +86,14 @@ def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
     phi = f"{'φ' if not ui.ascii else 'phi'} {phi_text(tenths)}"
     loud = "warn" if tenths >= 10 * threshold else "dim"
     return [
-        [lights(view, ui)],
+        [check_summary(view, ui)],
         [[(f"term {highest_term(view)}", "")]],
         [[(f"commit {commit} ", ""), (f"+{rate:.0f}/s", "dim")]],
         [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, loud)], [(phi, loud)]],
     ]
 
 
-def lights(view: ClusterView, ui: UiState) -> list[Span]:
+def check_summary(view: ClusterView, ui: UiState) -> list[Span]:
     """Summarize the checks by their worst status: violated, unknown or passing."""
     states = [light.state for light in view.lights.values()]
     red = states.count("violated")

@@ -28,16 +28,16 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 # (priority: lower numbers are placed first; place; its forms, the longest first)
 Part = tuple[int, int, *tuple[list[Span], ...]]
-SWITCHED_ON = 3  # parts up to this priority are essential
+ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
 
 
 def _fitting(parts: list[Part], free: int, between: int) -> list[tuple[int, list[Span]]]:
     """Return (place, spans) for the parts that fit. A long form never displaces an essential part."""
     ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
-    owed = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= SWITCHED_ON)
+    owed = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
     shown: list[tuple[int, list[Span]]] = []
     for priority, place, forms in ordered:
-        owed -= between + width_of(forms[-1]) if priority <= SWITCHED_ON else 0
+        owed -= between + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
         form = next((form for form in forms if between + width_of(form) + owed <= free), forms[-1])
         if between + width_of(form) > free:
             break

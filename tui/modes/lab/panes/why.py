@@ -12,18 +12,18 @@ from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState, PeerProgress, VoteGiven
 from cluster.telemetry.quorum import (
-    best_reach,
+    blocked_links,
     can_store,
-    cut_links,
-    present_leader,
-    quorum_of,
-    reach,
-    running,
+    current_leader,
+    is_running,
+    largest_voter_group,
+    quorum_size,
+    reachable_voters,
     voters_of,
 )
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, side_letter, split
-from tui.modes.lab.panes.causes import disk_cause, process_cause, why_silent
+from tui.modes.lab.connectivity import faulty_links, has_quorum_contact, highest_term, is_partitioned, side_letter
+from tui.modes.lab.panes.causes import disk_cause, lag_cause, process_cause
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragraphs, wrapped
 
@@ -48,15 +48,17 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 def blocks(view: ClusterView) -> list[list[Line]]:
     """Return a block (a question and its answers) per problem, or a healthy status, then the rejected votes."""
     troubles = [
-        block for block in (leadership(view), stale_leaders(view), *(commitment(view) or [left_behind(view)])) if block
+        block
+        for block in (leadership(view), stale_leaders(view), *(commitment(view) or [lagging_followers(view)]))
+        if block
     ]
-    refused = refusals(view)
+    refused = vote_rejections(view)
     first = troubles or [[(_all_well(view, refused=bool(refused)), "good")]]
     return [*first, refused] if refused else first
 
 
 def _all_well(view: ClusterView, *, refused: bool) -> str:
-    leader = present_leader(view)
+    leader = current_leader(view)
     assert leader is not None, "without a leader there is a block to show"
     voters = voters_of(view)
     fine = [v for v in voters if not process_cause(view, v)]
@@ -74,14 +76,14 @@ def _all_well(view: ClusterView, *, refused: bool) -> str:
 
 def leadership(view: ClusterView) -> list[Line]:
     """Explain why there is no working leader, or return [] if the leader has quorum contact."""
-    leader = present_leader(view)
-    cuts = cut_links(view)
+    leader = current_leader(view)
+    cuts = blocked_links(view)
     if leader is not None and has_quorum_contact(view, leader):
         return []
     lines: list[Line] = [(_question(view, leader), "bad")]
     lines += [(text, "") for text in _voters_out_of_action(view)]
-    best = best_reach(view, cuts)
-    quorum = quorum_of(view)
+    best = largest_voter_group(view, cuts)
+    quorum = quorum_size(view)
     total = len(voters_of(view))
     if len(best) < quorum:
         lines.append((_short_of_quorum(view, best, quorum, total), "bad"))
@@ -138,10 +140,10 @@ def _short_of_quorum(view: ClusterView, best: list[NodeId], quorum: int, total: 
     needed = f"{quorum} of {total} are needed"
     if not best:
         return f"No voter is running yet; {needed}." if not view.reigns else f"No voter is running; {needed}."
-    if split(view):
+    if is_partitioned(view):
         sides = []
         for side, members in enumerate(view.sides):
-            here = [v for v in voters_of(view) if v in members and running(view.nodes[v])]
+            here = [v for v in voters_of(view) if v in members and is_running(view.nodes[v])]
             sides.append(f"{len(here)} on side {side_letter(side)}")
         return f"No side has a quorum. Running voters: {listed(sides)}; {needed}."
     if len(best) == 1:
@@ -179,21 +181,21 @@ def _answers(view: ClusterView, candidate: NodeId, term: int, pre: bool) -> str:
         return ": no responses yet"
     parts = [f"granted by {listed(yes)}"] if yes else []
     parts += [f"rejected by {listed(no)}"] if no else []
-    return ": " + ", ".join(parts) + f" ({quorum_of(view)} needed, including its own)"
+    return ": " + ", ".join(parts) + f" ({quorum_size(view)} needed, including its own)"
 
 
 def stale_leaders(view: ClusterView) -> list[Line]:
     """Describe running nodes that still act as leader although a newer term has one."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     states = [node.state for node in view.nodes.values() if node.state is not None and node.process == "up"]
     stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
     if not stale:
         return []
-    cuts = cut_links(view)
-    quorum = quorum_of(view)
+    cuts = blocked_links(view)
+    quorum = quorum_size(view)
     lines: list[Line] = [("Which leaders are stale?", "stale")]
     for state in stale:
-        reached = len(reach(view, cuts, state.node))
+        reached = len(reachable_voters(view, cuts, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
         outlook = "It cannot commit." if reached < quorum else "It will see the newer term and step down."
         lines.append((f"{text}. {outlook}", ""))
@@ -219,8 +221,8 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     entry = leader.commit + 1
     if leader.last_index < entry:
         return []
-    cuts = cut_links(view)
-    quorum = quorum_of(view)
+    cuts = blocked_links(view)
+    quorum = quorum_size(view)
     own_disk = disk_cause(view, leader.node)
     have = [leader.node] if not own_disk else []
     lacking: list[PeerProgress] = []
@@ -230,7 +232,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
         else:
             lacking.append(peer)
     links = faulty_links(view)
-    blamed = [(peer.node, why_silent(view, links, leader, peer)) for peer in lacking]
+    blamed = [(peer.node, lag_cause(view, links, leader, peer)) for peer in lacking]
     healthy = [node for node, cause in blamed if not cause]
     if len(have) + len(healthy) >= quorum and has_quorum_contact(view, leader):
         return []  # the entry is in flight and will commit
@@ -243,18 +245,18 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
     for cause, nodes in _grouped(blamed).items():
         lines.append((f"{listed(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
-    if len(reach(view, cuts, leader.node)) < quorum:
+    if len(reachable_voters(view, cuts, leader.node)) < quorum:
         lines.append((_fate_of_entry(view, leader, cuts), "bad"))
     return lines
 
 
-def left_behind(view: ClusterView) -> list[Line]:
+def lagging_followers(view: ClusterView) -> list[Line]:
     """List the followers that a working leader cannot keep up to date, grouped by cause."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     if leader is None or not has_quorum_contact(view, leader):
         return []
     links = faulty_links(view)
-    causes = _grouped([(peer.node, why_silent(view, links, leader, peer)) for peer in leader.progress])
+    causes = _grouped([(peer.node, lag_cause(view, links, leader, peer)) for peer in leader.progress])
     lines = [(f"{listed(nodes)}: {cause}.", "") for cause, nodes in causes.items() if cause]
     if not lines:
         return []
@@ -274,9 +276,9 @@ def _grouped(blamed: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
 
 
 def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId, NodeId], int]) -> str:
-    can = len(reach(view, cuts, leader.node))
+    can = len(reachable_voters(view, cuts, leader.node))
     if leader.term < highest_term(view):
-        newer = present_leader(view)
+        newer = current_leader(view)
         by = (
             f", and {newer.node} is now the leader in term {newer.term}"
             if newer is not None and newer.term > leader.term
@@ -285,13 +287,13 @@ def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId
         return (
             f"{leader.node} reaches {count(can, 'voter')}{by}. {leader.node}'s uncommitted entries will be overwritten."
         )
-    return f"{leader.node} reaches {can} of the {quorum_of(view)} voters it needs. The entry is pending, not lost."
+    return f"{leader.node} reaches {can} of the {quorum_size(view)} voters it needs. The entry is pending, not lost."
 
 
 # ---- why was this vote refused ------------------------------------------------------------------------------------
 
 
-def refusals(view: ClusterView) -> list[Line]:
+def vote_rejections(view: ClusterView) -> list[Line]:
     """List the newest vote rejections, one line per candidate, term and reason."""
     told: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
     for vote in view.votes:

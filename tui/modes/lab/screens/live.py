@@ -10,7 +10,7 @@ from cluster.telemetry.view import ClusterView
 from tui.modes.lab.screens.base import LabScreen
 from tui.shell.mode import View
 from tui.shell.painter import Pane
-from tui.shell.screen import ROOMY
+from tui.shell.screen import MULTI_PANE_SIZE
 from tui.state import UiState
 
 FRAME_LINES = 6  # of every screen: title, pulse, narrator, status, keys
@@ -54,7 +54,7 @@ class LiveScreen(LabScreen):
     def _has_room_for_spread(self) -> bool:
         width, height = self.size
         free_lines = self._upper_lines() - _table_lines(self._node_count)
-        return width >= SPREAD_WIDTH_MIN and height >= ROOMY[1] and free_lines >= SPREAD_LINES_MIN
+        return width >= SPREAD_WIDTH_MIN and height >= MULTI_PANE_SIZE[1] and free_lines >= SPREAD_LINES_MIN
 
     def _upper_lines(self) -> int:
         """Return the height of the upper row of panes, which styles.tcss sets to three fifths of the body."""

@@ -9,12 +9,12 @@ from typing import Final
 
 from cluster.core.errors import EnvironmentFailed
 from tui.tools.bench.baselines.grpc_load import GrpcLoad
-from tui.tools.bench.baselines.interface import LoadResult, Slots, shares
+from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
 LEADER_WITHIN_S: Final = 20.0
-LOOK_EVERY_S: Final = 0.1
+POLL_INTERVAL_S: Final = 0.1
 PUT: Final = b"/etcdserverpb.KV/Put"
 
 
@@ -71,18 +71,18 @@ class Etcd:
                     for port in ports:
                         if await asyncio.to_thread(_is_leader, port):
                             return port
-                    await asyncio.sleep(LOOK_EVERY_S)
+                    await asyncio.sleep(POLL_INTERVAL_S)
         except TimeoutError:
             assert self._servers is not None, "start() must be called first"
             raise EnvironmentFailed(
-                f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_words('n1')}"
+                f"etcd elected no leader within {LEADER_WITHIN_S:g} s: {self._servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
-        slots = Slots()
+        slots = LoadCounter()
         loop = asyncio.get_running_loop()
-        loads = [GrpcLoad(PUT, share, slots) for share in shares(inflight)]
+        loads = [GrpcLoad(PUT, share, slots) for share in slots_per_connection(inflight)]
         for load in loads:
             await loop.create_connection(lambda load=load: load, "127.0.0.1", self._leader_port)  # type: ignore[misc]
             load.begin()

@@ -15,11 +15,11 @@ from cluster.core.kv.ops import Put
 from cluster.core.types import MS, NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.listener import send_at_once
+from cluster.node.listener import set_nodelay
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import Batch, NodeSpec
 from cluster.telemetry.events import RoleTaken
-from tui.tools.bench.baselines.interface import LoadResult, Slots, requests, shares
+from tui.tools.bench.baselines.interface import LoadCounter, LoadResult, encode_requests, slots_per_connection
 from tui.tools.bench.baselines.measure import measure_load
 from tui.tools.bench.baselines.sandbox import ServerProcesses
 
@@ -69,15 +69,15 @@ class Faultline:
             await asyncio.wait_for(asyncio.shield(leader_found), LEADER_WITHIN_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_words('n1')}"
+                f"faultline elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:
         assert self._servers is not None, "start() must be called first"
         assert self._leader_found is not None, "start() must be called first"
         port = self._members[self._leader_found.result()]
-        slots = Slots()
-        loads = [_Load(self._secret, share, slots) for share in shares(inflight)]
+        slots = LoadCounter()
+        loads = [_Load(self._secret, share, slots) for share in slots_per_connection(inflight)]
         loop = asyncio.get_running_loop()
         for load in loads:
             await loop.create_connection(lambda load=load: load, "127.0.0.1", port)  # type: ignore[misc]
@@ -117,10 +117,10 @@ class _Listener(asyncio.Protocol):
 class _Load(asyncio.Protocol):
     """One connection with `slots` puts in flight. A request's ID is its slot, so frames can be encoded in advance."""
 
-    def __init__(self, secret: bytes, slots: int, count: Slots) -> None:
+    def __init__(self, secret: bytes, slots: int, count: LoadCounter) -> None:
         self._secret = secret
         self._count = count
-        self._frames = requests(
+        self._frames = encode_requests(
             slots, lambda slot, key, value: wire.CLIENT.encode(wire.ClientRequest(slot, Put(key, value)))
         )
         self._turn = [0] * slots
@@ -131,7 +131,7 @@ class _Load(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        send_at_once(self._transport)
+        set_nodelay(self._transport)
 
     def begin(self) -> None:
         now_ns = time.perf_counter_ns()
@@ -160,9 +160,9 @@ class _Load(asyncio.Protocol):
         now_ns = time.perf_counter_ns()
         out = []
         count = self._count
-        for message in [reply for body in bodies for reply in wire.replies_in(body)]:
+        for message in [reply for body in bodies for reply in wire.decode_replies(body)]:
             slot = message.id
-            count.answered(message.reply.outcome == "ok", now_ns - self._sent_ns[slot])
+            count.record(message.reply.outcome == "ok", now_ns - self._sent_ns[slot])
             if count.running:
                 frames = self._frames[slot]
                 self._turn[slot] = turn = (self._turn[slot] + 1) % len(frames)

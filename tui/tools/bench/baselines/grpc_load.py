@@ -15,8 +15,8 @@ import time
 from collections import deque
 from typing import Final, cast
 
-from cluster.node.listener import send_at_once
-from tui.tools.bench.baselines.interface import Slots, requests
+from cluster.node.listener import set_nodelay
+from tui.tools.bench.baselines.interface import LoadCounter, encode_requests
 
 _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _DATA = 0
@@ -38,10 +38,10 @@ _FRAME_HEADER_BYTES: Final = 9
 class GrpcLoad(asyncio.Protocol):
     """One connection with `slots` calls in flight. A call that ends without a response message counts as failed."""
 
-    def __init__(self, path: bytes, slots: int, count: Slots) -> None:
+    def __init__(self, path: bytes, slots: int, count: LoadCounter) -> None:
         self._headers = _header_block(path)
         self._count = count
-        self._messages = requests(
+        self._messages = encode_requests(
             slots, lambda slot, key, value: _grpc_message(put_request(key.encode(), value.encode()))
         )
         self._turn = [0] * slots
@@ -54,7 +54,7 @@ class GrpcLoad(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
-        send_at_once(self._transport)
+        set_nodelay(self._transport)
         settings = _frame(_SETTINGS, 0, 0, struct.pack(">HI", _INITIAL_WINDOW_SIZE, _WINDOW_MAX))
         widen = _frame(_WINDOW_UPDATE, 0, 0, struct.pack(">I", _WINDOW_MAX - _WINDOW_DEFAULT))
         self._transport.write(_PREFACE + settings + widen)
@@ -100,7 +100,7 @@ class GrpcLoad(asyncio.Protocol):
 
     def _finish_call(self, stream: int, call: _Call, out: list[bytes]) -> None:
         del self._calls[stream]
-        self._count.answered(call.answered, time.perf_counter_ns() - call.sent_ns)
+        self._count.record(call.answered, time.perf_counter_ns() - call.sent_ns)
         if self._count.running:
             out.append(self._start_call(call.slot))
 

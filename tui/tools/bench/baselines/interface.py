@@ -35,7 +35,7 @@ class LoadResult(msgspec.Struct, frozen=True):
     load_cpu_s: float
 
 
-class Rival(Protocol):
+class BenchedSystem(Protocol):
     """A cluster of one of the systems being compared."""
 
     name: str
@@ -53,7 +53,7 @@ class Rival(Protocol):
         ...
 
 
-class Slots:
+class LoadCounter:
     """Counts completed requests and their latencies while `counting` is set. Clearing `running` stops the load."""
 
     def __init__(self) -> None:
@@ -63,7 +63,7 @@ class Slots:
         self.failed = 0
         self.latencies_us: list[int] = []
 
-    def answered(self, ok: bool, took_ns: int) -> None:
+    def record(self, ok: bool, took_ns: int) -> None:
         if not self.counting:
             return
         if ok:
@@ -73,13 +73,13 @@ class Slots:
             self.failed += 1
 
 
-def shares(inflight: int) -> list[int]:
+def slots_per_connection(inflight: int) -> list[int]:
     """Divide the requests in flight among the connections, and return the number of slots for each."""
     connections = min(CONNECTIONS_MAX, inflight)
     return [inflight // connections + (number < inflight % connections) for number in range(connections)]
 
 
-def requests(slots: int, encode: Callable[[int, str, str], bytes]) -> list[list[bytes]]:
+def encode_requests(slots: int, encode: Callable[[int, str, str], bytes]) -> list[list[bytes]]:
     """Pre-encode a reproducible list of puts for each slot with `encode(slot, key, value)`."""
     rng = random.Random(slots)
     value = "v" * VALUE_BYTES

@@ -6,10 +6,10 @@ import asyncio
 import time
 from collections.abc import Sequence
 
-from tui.tools.bench.baselines.interface import WARM_S, LoadResult, Slots, cpu_s
+from tui.tools.bench.baselines.interface import WARM_S, LoadCounter, LoadResult, cpu_s
 
 
-async def measure_load(slots: Slots, pids: Sequence[int], for_s: float) -> LoadResult:
+async def measure_load(slots: LoadCounter, pids: Sequence[int], for_s: float) -> LoadResult:
     """Let a running load warm up, measure it for `for_s` seconds, and then stop it from sending."""
     await asyncio.sleep(WARM_S)
     servers_before = cpu_s(pids)

@@ -24,7 +24,7 @@ SETTINGS: Final[dict[str, dict[str, Any]]] = {
     "pysyncobj-fast": {"appendEntriesPeriod": 0.001, "autoTickPeriod": 0.001},
 }
 LEADER_WITHIN_S: Final = 20.0
-LOOK_EVERY_S: Final = 0.05
+POLL_INTERVAL_S: Final = 0.05
 NODE: Final = Path(__file__).with_name("pysyncobj_node.py")
 
 
@@ -39,7 +39,7 @@ class PySyncObj:
     async def start(self, nodes: int) -> None:
         if importlib.util.find_spec("pysyncobj") is None:
             raise EnvironmentFailed(
-                f"this benchmark needs pysyncobj from the 'bench' extra: {extras.remedy('bench', 'pysyncobj')}"
+                f"this benchmark needs pysyncobj from the 'bench' extra: {extras.install_command('bench', 'pysyncobj')}"
             )
         self._servers = servers = ServerProcesses(self.name, nodes)
         addresses = [f"127.0.0.1:{port}" for port in servers.ports]
@@ -56,10 +56,10 @@ class PySyncObj:
                     for process in servers.processes:
                         if (await _request(process, {"do": "status"}))["leads"]:
                             return process
-                    await asyncio.sleep(LOOK_EVERY_S)
+                    await asyncio.sleep(POLL_INTERVAL_S)
         except TimeoutError:
             raise EnvironmentFailed(
-                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_words('n1')}"
+                f"pysyncobj elected no leader within {LEADER_WITHIN_S:g} s: {servers.last_error_line('n1')}"
             ) from None
 
     async def load(self, inflight: int, for_s: float) -> LoadResult:

@@ -64,18 +64,18 @@ class Loop:
         for _ in range(inflight):
             self.put()
         stop.wait(WARM_S)
-        say({"warm": True})
+        send({"warm": True})
         self.counting = True
         began = time.perf_counter()
         stop.wait(for_s)
         self.counting = False
         took_s = time.perf_counter() - began
         self.running = False
-        say({"over": True})
+        send({"over": True})
         return {"done": self.done, "failed": self.failed, "took_s": took_s, "latencies_us": self.latencies_us}
 
 
-def say(what: dict[str, Any]) -> None:
+def send(what: dict[str, Any]) -> None:
     sys.stdout.write(json.dumps(what) + "\n")
     sys.stdout.flush()
 
@@ -85,9 +85,9 @@ def main() -> None:
     for line in sys.stdin:
         order = json.loads(line)
         if order["do"] == "status":
-            say({"leads": bool(store._isLeader())})
+            send({"leads": bool(store._isLeader())})
         else:
-            say(Loop(store).run(order["inflight"], order["for_s"]))
+            send(Loop(store).run(order["inflight"], order["for_s"]))
 
 
 if __name__ == "__main__":

@@ -26,7 +26,7 @@ class ServerProcesses:
 
     def __init__(self, name: str, port_count: int) -> None:
         base = rundir.base_dir(f"{tempfile.gettempdir()}/faultline-{os.getuid()}-bench")
-        rundir.sweep(base)
+        rundir.remove_stale(base)
         self._run_dir = rundir.make(base)
         self.path = self._run_dir.path / name
         self.path.mkdir()
@@ -55,7 +55,7 @@ class ServerProcesses:
         self.processes.append(process)
         return process
 
-    def last_words(self, name: str) -> str:
+    def last_error_line(self, name: str) -> str:
         """Return the last line of a server's standard error."""
         lines = (self.path / f"{name}.err").read_text(encoding="utf-8", errors="replace").strip().splitlines()
         return lines[-1] if lines else "no error message"

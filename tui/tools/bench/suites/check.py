@@ -21,12 +21,19 @@ import msgspec
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry
-from cluster.check.judge import judge
-from cluster.check.operations import operations_of_entries
+from cluster.check.judge import check_history
+from cluster.check.operations import build_operations
 from cluster.runtime import native
 from cluster.runtime.platform import max_rss_bytes
-from tui.tools.bench.histories import GROWING, REGISTER, Load, concurrent_history, drawn, with_late_false_read
-from tui.tools.bench.report import Report, Target, Tell, table
+from tui.tools.bench.histories import (
+    APPEND_OPERATIONS,
+    REGISTER_OPERATIONS,
+    HistorySpec,
+    concurrent_history,
+    generate_history,
+    with_late_stale_read,
+)
+from tui.tools.bench.report import Progress, Report, Target, table
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -49,15 +56,15 @@ AT_ONCE = 150
 AT_ONCE_MS = 50.0
 LONG_CLIENTS = 8
 LOADS = (
-    Load("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER, unknown=0.01),
-    Load("register, 10k ops, 20 clients, 1 key", 10_000, 20, 1, REGISTER),
-    Load("put/append/get, 10k ops, 10 clients a key, 10 keys", 10_000, 10, 10, GROWING, unknown=0.01),
-    Load("put/append/get, 10k ops, 10 clients, 1 key", 10_000, 10, 1, GROWING),
-    Load("put/append/get, 2k ops, 50 clients, 1 key", 2_000, 50, 1, GROWING),
+    HistorySpec("register, 10k ops, 5 clients a key, 100 keys", 10_000, 5, 100, REGISTER_OPERATIONS, unknown=0.01),
+    HistorySpec("register, 10k ops, 20 clients, 1 key", 10_000, 20, 1, REGISTER_OPERATIONS),
+    HistorySpec("put/append/get, 10k ops, 10 clients a key, 10 keys", 10_000, 10, 10, APPEND_OPERATIONS, unknown=0.01),
+    HistorySpec("put/append/get, 10k ops, 10 clients, 1 key", 10_000, 10, 1, APPEND_OPERATIONS),
+    HistorySpec("put/append/get, 2k ops, 50 clients, 1 key", 2_000, 50, 1, APPEND_OPERATIONS),
 )
 
 
-class JudgeTimes(msgspec.Struct, frozen=True):
+class CheckTimes(msgspec.Struct, frozen=True):
     """The CPU times, search steps and verdicts for one history, before and after corrupting a read."""
 
     read_ms: float
@@ -68,14 +75,14 @@ class JudgeTimes(msgspec.Struct, frozen=True):
     falsified: str
 
 
-def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
+def measure(tell: Progress, *, rounds: int, long: int = 0) -> Report:
     """Check `rounds` histories of each type and, if `long` is set, one history of that many operations."""
     histories_by_type = {
         f"register, {AT_ONCE} operations at once": [concurrent_history(AT_ONCE, seed) for seed in range(rounds)]
     }
     rows: dict[str, dict[str, float | int | list[str]]] = {}
     for load in LOADS:
-        histories_by_type[load.what] = [drawn(load, seed) for seed in range(rounds)]
+        histories_by_type[load.what] = [generate_history(load, seed) for seed in range(rounds)]
     for what, texts in histories_by_type.items():
         tell(what)
         rows[what] = _row([_check_twice(text) for text in texts], _memory_mb(texts[0]))
@@ -100,15 +107,17 @@ def measure(tell: Tell, *, rounds: int, long: int = 0) -> Report:
     return Report(document, tuple(lines), (target,))
 
 
-def _measure_long_history(tell: Tell, operations: int) -> list[dict[str, Any]]:
+def _measure_long_history(tell: Progress, operations: int) -> list[dict[str, Any]]:
     """Time `faultline check` on a long history, and on the same history with a corrupted read."""
     tell(f"generating {operations} operations on one key")
-    history = drawn(Load("long", operations, LONG_CLIENTS, 1, REGISTER, unknown=0.001), seed=1)
+    history = generate_history(
+        HistorySpec("long", operations, LONG_CLIENTS, 1, REGISTER_OPERATIONS, unknown=0.001), seed=1
+    )
     found = []
     with TemporaryDirectory() as folder:
         for what in ("original", "with a corrupted read near the end"):
             path = Path(folder, "history.jsonl")
-            path.write_text(history if what == "original" else with_late_false_read(history), encoding="utf-8")
+            path.write_text(history if what == "original" else with_late_stale_read(history), encoding="utf-8")
             tell(f"{operations} operations on one key, {what}")
             found.append(_check_in_subprocess(path))
     return found
@@ -135,18 +144,18 @@ def _check_in_subprocess(path: Path) -> dict[str, Any]:
     }
 
 
-def _check_twice(text: str) -> JudgeTimes:
+def _check_twice(text: str) -> CheckTimes:
     began = time.process_time()
     entries = read(text)
     was_read = time.process_time()
-    judgement = judge(operations_of_entries(entries))
+    judgement = check_history(build_operations(entries))
     ended = time.process_time()
-    falsified = judge(operations_of_entries(_with_corrupted_read(entries)))
+    falsified = check_history(build_operations(_with_corrupted_read(entries)))
     last = time.process_time()
     times = [
         round((after - before) * 1_000, 1) for before, after in ((began, was_read), (was_read, ended), (ended, last))
     ]
-    return JudgeTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
+    return CheckTimes(times[0], times[1], judgement.steps, judgement.verdict, times[2], falsified.verdict)
 
 
 def _with_corrupted_read(entries: list[HistoryEntry]) -> list[HistoryEntry]:
@@ -159,13 +168,13 @@ def _memory_mb(text: str) -> float:
     """Return the peak memory needed to parse and check a history."""
     tracemalloc.start()
     try:
-        judge(operations_of_entries(read(text)))
+        check_history(build_operations(read(text)))
         return round(tracemalloc.get_traced_memory()[1] / 1e6, 1)
     finally:
         tracemalloc.stop()
 
 
-def _row(found: list[JudgeTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
+def _row(found: list[CheckTimes], memory_mb: float) -> dict[str, float | int | list[str]]:
     return {
         "read_ms": statistics.median(one.read_ms for one in found),
         "judge_ms": statistics.median(one.judge_ms for one in found),

@@ -20,11 +20,11 @@ from cluster.core.types import NODES_MAX, SECOND, Micros
 from tui.option_types import Duration
 from tui.tools.bench.debugger_pilot import KEY_HELD, measure_time_screen
 from tui.tools.bench.parameters import Size
-from tui.tools.bench.pilot import EFFECT_WITHIN_S, Latencies, Pilot, Start, cursor, pulse
+from tui.tools.bench.pilot import EFFECT_WITHIN_S, Latencies, Pilot, StartupTimes, node_glyphs, selected_node
 from tui.tools.bench.process_tree import ROLES, DashboardProcesses, percent
-from tui.tools.bench.report import Report, Summary, Target, Tell, summarise, table
+from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
 from tui.tools.bench.screen import Screen
-from tui.tools.bench.terminal import Sight
+from tui.tools.bench.terminal import ScreenCondition
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -68,16 +68,16 @@ FEW_NODES = 5
 
 
 def measure(
-    tell: Tell, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
+    tell: Progress, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
 ) -> Report:
     """Time `starts` startups, then measure CPU use and input latency on the last dashboard."""
     if voters > nodes:
         raise UsageError(f"--voters {voters} exceeds --nodes {nodes}")
-    startups: list[Start] = []
+    startups: list[StartupTimes] = []
     for number in range(1, starts):
         pilot, start = _start_dashboard(tell, number, nodes, voters, size)
         startups.append(start)
-        pilot.leave()
+        pilot.quit()
     pilot, start = _start_dashboard(tell, starts, nodes, voters, size)
     startups.append(start)
     try:
@@ -88,7 +88,7 @@ def measure(
         if keys:
             cpu["keys"] = percent(before, processes.usage())
     finally:
-        pilot.leave()
+        pilot.quit()
     if nodes <= FEW_NODES:
         tell("message timeline (screen 4)")
         of_time, keys_there = measure_time_screen(nodes, size, for_us / SECOND, presses)
@@ -97,7 +97,9 @@ def measure(
     return _report(nodes, voters, size, startups, cpu, keys)
 
 
-def _start_dashboard(tell: Tell, number: int, nodes: int, voters: int, size: tuple[int, int]) -> tuple[Pilot, Start]:
+def _start_dashboard(
+    tell: Progress, number: int, nodes: int, voters: int, size: tuple[int, int]
+) -> tuple[Pilot, StartupTimes]:
     tell(f"start {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
     pilot = Pilot(nodes, voters, *size)
     return pilot, pilot.start()
@@ -106,24 +108,26 @@ def _start_dashboard(tell: Tell, number: int, nodes: int, voters: int, size: tup
 # ---- CPU ----------------------------------------------------------------------------------------------------------
 
 
-def _measure_cpu(tell: Tell, pilot: Pilot, processes: DashboardProcesses, for_s: float) -> dict[str, dict[str, float]]:
+def _measure_cpu(
+    tell: Progress, pilot: Pilot, processes: DashboardProcesses, for_s: float
+) -> dict[str, dict[str, float]]:
     """Measure each screen's CPU use by role, in percent of a core, and its terminal output rate."""
     found: dict[str, dict[str, float]] = {}
     for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
         tell(f"CPU on screen {digit} for {for_s:g} s")
         if pilot.press(digit, _on_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
-        pilot.terminal.rest(SETTLE_S)
+        pilot.terminal.read_for(SETTLE_S)
         before = processes.usage()
         bytes_before = pilot.terminal.received_bytes
-        pilot.terminal.rest(for_s)
+        pilot.terminal.read_for(for_s)
         after = processes.usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
         found[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
     return {name: found[name] for name in sorted(found)}
 
 
-def _on_screen(digit: str) -> Sight:
+def _on_screen(digit: str) -> ScreenCondition:
     heading = HEADINGS[digit]
     return lambda screen: f"[{digit} {SCREENS[digit]}]" in screen.row(0) and any(heading in row for row in screen.rows)
 
@@ -131,29 +135,29 @@ def _on_screen(digit: str) -> Sight:
 # ---- keys ---------------------------------------------------------------------------------------------------------
 
 
-def _measure_keys(tell: Tell, pilot: Pilot, nodes: int, presses: int) -> Latencies:
+def _measure_keys(tell: Progress, pilot: Pilot, nodes: int, presses: int) -> Latencies:
     """Measure the latency of each key `presses` times. The live screen must be showing."""
     found: Latencies = {}
     rng = random.Random(presses)
     for number in range(presses):
         if number % 10 == 0:
             tell(f"input latency: round {number + 1} of {presses}")
-        for name, keys, sight in _key_presses(cursor(pilot.terminal.look()), nodes, number):
+        for name, keys, sight in _key_presses(selected_node(pilot.terminal.current_screen()), nodes, number):
             found.setdefault(name, []).append(pilot.press(keys, sight))
-            pilot.terminal.rest(rng.uniform(*THINK_S))
+            pilot.terminal.read_for(rng.uniform(*THINK_S))
     return found
 
 
-def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str, Sight]]:
+def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
     """Yield (label, keys, expected effect) for one round on node `here`. The next press undoes each fault."""
     down = number // max(1, nodes - 1) % 2 == 0  # move down the table, then back up
     if nodes > 1:
-        yield "screen: cursor", "j" if down else "J", lambda now: cursor(now) not in ("", here)
+        yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", here)
     yield "screen: raft", "2", _on_screen("2")
     yield "screen: live", "1", _on_screen("1")
     yield "screen: prompt", "g", lambda now: "for how long?" in _last_rows(now)
-    yield "cluster: pause", "9", lambda now: "‖" in pulse(now)
-    yield "cluster: undo pause", "u", lambda now: "‖" not in pulse(now)
+    yield "cluster: pause", "9", lambda now: "‖" in node_glyphs(now)
+    yield "cluster: undo pause", "u", lambda now: "‖" not in node_glyphs(now)
     if nodes > 1:
         yield "cluster: isolate", "i", lambda now: "╳╳" in now.row(1)
         yield "cluster: undo isolate", "u", lambda now: "╳╳" not in now.row(1)
@@ -173,11 +177,11 @@ def _report(
     nodes: int,
     voters: int,
     size: tuple[int, int],
-    startups: list[Start],
+    startups: list[StartupTimes],
     cpu: dict[str, dict[str, float]],
     keys: Latencies,
 ) -> Report:
-    start = {name: summarise([getattr(each, name) for each in startups]) for name in Start.__struct_fields__}
+    start = {name: summarise([getattr(each, name) for each in startups]) for name in StartupTimes.__struct_fields__}
     latencies = {name: _summary(values) for name, values in keys.items()}
     for group in ("screen", "cluster", "time"):
         together = [value for name, values in keys.items() if name.startswith(group) for value in values]

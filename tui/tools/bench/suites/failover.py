@@ -24,8 +24,8 @@ from cluster.telemetry.events import Event, FaultBegan, RoleTaken
 from cluster.telemetry.roster import leader_of
 from cluster.telemetry.view import ClusterView
 from tui.tools.bench.lab import BenchLab
-from tui.tools.bench.report import Report, Summary, Target, Tell, summarise, table
-from tui.tools.bench.simulated_failover import WIDTHS_MS, failover_us
+from tui.tools.bench.report import Progress, Report, Summary, Target, summarise, table
+from tui.tools.bench.simulated_failover import TIMEOUT_RANGES_MS, failover_us
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(["-n", "--nodes"], type=click.IntRange(2, 9), default=5, show_default=True, help="Number of voters."),
@@ -49,17 +49,17 @@ PARAMETERS: list[click.Parameter] = [
     click.Option(["--seed"], type=int, default=1, show_default=True, help="Seed for the fault times."),
 ]
 
-LOSSES: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
+FAULTS: Final = {"crash": "crash leader", "pause": "pause leader 60s"}
 WITHIN_S: Final = 30.0
 # A follower counts as caught up if it lacks at most this many entries, which allows for those in flight.
 BEHIND_MAX: Final = 4
 # The target for the median failover time after a crash, as a multiple of the minimum election timeout.
-TIMES_MAX: Final = 1.25
-POINTS: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
+FAILOVER_RATIO_MAX: Final = 1.25
+QUANTILES: Final = (0.0, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 1.0)
 CHART_CELLS: Final = 40
 
 
-def measure(tell: Tell, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
+def measure(tell: Progress, *, nodes: int, trials: int, profile: str, seed: int, where: str) -> Report:
     """Run the crash trials and then the pause trials in one lab, then simulate each election timeout range."""
     parts: list[Report] = []
     if where != "simulated":
@@ -75,12 +75,12 @@ def measure(tell: Tell, *, nodes: int, trials: int, profile: str, seed: int, whe
     )
 
 
-def _run_simulated_trials(tell: Tell, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
+def _run_simulated_trials(tell: Progress, nodes: int, trials: int, seed: int) -> dict[str, list[Micros]]:
     """Return the simulated failover times, by labels such as `150-300 crash`."""
     found: dict[str, list[Micros]] = {}
-    for width in WIDTHS_MS:
+    for width in TIMEOUT_RANGES_MS:
         tell(f"simulated: election timeouts of {width[0]} to {width[1]} ms")
-        for place, loss in enumerate(LOSSES):
+        for place, loss in enumerate(FAULTS):
             first = 10_000 * (2 * seed + place)
             found[f"{width[0]}-{width[1]} {loss}"] = [
                 failover_us(loss, width, first + trial, nodes) for trial in range(trials)
@@ -88,22 +88,22 @@ def _run_simulated_trials(tell: Tell, nodes: int, trials: int, seed: int) -> dic
     return found
 
 
-async def _run_live_trials(tell: Tell, nodes: int, trials: int, profile: str, seed: int) -> dict[str, list[Micros]]:
+async def _run_live_trials(tell: Progress, nodes: int, trials: int, profile: str, seed: int) -> dict[str, list[Micros]]:
     rng = random.Random(seed)
     heartbeat_us = PROFILES[profile].raft.heartbeat_us
     spec = LabSpec(nodes=nodes, voters=nodes, profile=profile, seed=seed, workload_rate=20.0)
-    found: dict[str, list[Micros]] = {loss: [] for loss in LOSSES}
+    found: dict[str, list[Micros]] = {loss: [] for loss in FAULTS}
     async with asyncio.TaskGroup() as tasks:
         lab = await BenchLab.open(spec, tasks)
         try:
-            for loss, order in LOSSES.items():
+            for loss, order in FAULTS.items():
                 for number in range(1, trials + 1):
                     if number % 10 == 1:
                         tell(f"{loss} {number} of {trials}")
                     await lab.until(_is_settled, "a stable cluster", WITHIN_S)
                     await asyncio.sleep(heartbeat_us * (1 + rng.random()) / SECOND)
                     found[loss].append(await _time_failover(lab, order))
-                    await lab.order("heal")
+                    await lab.submit("heal")
         finally:
             await lab.close()
     return found
@@ -128,7 +128,7 @@ async def _time_failover(lab: BenchLab, order: str) -> Micros:
     """Inject the fault, and return the time until the next leader announces itself."""
     stopwatch = _Stopwatch(max((reign.term for reign in lab.view.reigns), default=0))
     lab.listen(stopwatch.on_event)
-    await lab.order(order)
+    await lab.submit(order)
     await lab.until(lambda view: stopwatch.took_us is not None, "the next leader", WITHIN_S)
     assert stopwatch.took_us is not None, "the wait above ensures it"
     return stopwatch.took_us
@@ -166,7 +166,10 @@ def _report(nodes: int, profile: str, found: dict[str, list[Micros]]) -> Report:
         "trials_ms": {loss: [round(each, 1) for each in took] for loss, took in trials.items()},
     }
     target = Target(
-        "median crash failover / minimum election timeout", TIMES_MAX, summaries["crash"].p50 / smallest_ms, "×"
+        "median crash failover / minimum election timeout",
+        FAILOVER_RATIO_MAX,
+        summaries["crash"].p50 / smallest_ms,
+        "×",
     )
     return Report(document, tuple(_lines(trials, summaries, smallest_ms)), (target,))
 
@@ -175,13 +178,13 @@ def _simulated_report(found: dict[str, list[Micros]]) -> Report:
     trials = {name: sorted(took_us / MS for took_us in took) for name, took in found.items()}
     lines = ["Simulated failover time by election timeout range, ms"]
     lines += table(
-        ("timeout, fault", "n", *(f"{point:.0%}" for point in POINTS), "median / min timeout"),
+        ("timeout, fault", "n", *(f"{point:.0%}" for point in QUANTILES), "median / min timeout"),
         [
             (
                 name,
                 str(len(took)),
-                *(f"{at(took, point):.0f}" for point in POINTS),
-                f"{at(took, 0.5) / float(name.split('-')[0]):.2f}×",
+                *(f"{quantile(took, point):.0f}" for point in QUANTILES),
+                f"{quantile(took, 0.5) / float(name.split('-')[0]):.2f}×",
             )
             for name, took in trials.items()
         ],
@@ -193,14 +196,14 @@ def _simulated_report(found: dict[str, list[Micros]]) -> Report:
 
 def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smallest_ms: float) -> Iterator[str]:
     yield f"Failover time, ms (minimum election timeout {smallest_ms:g} ms)"
-    heading = ("fault", "n", *(f"{point:.0%}" for point in POINTS), "median / min timeout")
+    heading = ("fault", "n", *(f"{point:.0%}" for point in QUANTILES), "median / min timeout")
     yield from table(
         heading,
         [
             (
                 loss,
                 str(summaries[loss].count),
-                *(f"{at(took, point):.0f}" for point in POINTS),
+                *(f"{quantile(took, point):.0f}" for point in QUANTILES),
                 f"{summaries[loss].p50 / smallest_ms:.2f}×",
             )
             for loss, took in trials.items()
@@ -211,7 +214,7 @@ def _lines(trials: dict[str, list[float]], summaries: dict[str, Summary], smalle
         yield from _chart(took)
 
 
-def at(ordered: Sequence[float], share: float) -> float:
+def quantile(ordered: Sequence[float], share: float) -> float:
     """Return the nearest-rank quantile of sorted values. A `share` of 0 gives the minimum."""
     return ordered[max(0, -(-round(share * 1_000) * len(ordered) // 1_000) - 1)]
 

@@ -20,12 +20,12 @@ from cluster.node.process import loop_factory
 from tui.option_types import Duration
 from tui.tools.bench.baselines.etcd import Etcd
 from tui.tools.bench.baselines.faultline import Faultline
-from tui.tools.bench.baselines.interface import LoadResult, Rival
+from tui.tools.bench.baselines.interface import BenchedSystem, LoadResult
 from tui.tools.bench.baselines.pysyncobj import SETTINGS, PySyncObj
 from tui.tools.bench.parameters import Numbers
-from tui.tools.bench.report import Report, Target, Tell, table
+from tui.tools.bench.report import Progress, Report, Target, table
 
-PEERS = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
+BASELINES = {"etcd": ("etcd",), "pysyncobj": tuple(SETTINGS)}
 OURS = Faultline.name
 
 PARAMETERS: list[click.Parameter] = [
@@ -45,7 +45,7 @@ PARAMETERS: list[click.Parameter] = [
 ]
 
 # Targets: (baseline, puts in flight, minimum throughput ratio, maximum ratio of CPU per operation or 0 for none).
-AIMS = (
+TARGETS = (
     ("etcd", 1, 1.5, 1 / 3),
     ("etcd", 64, 3.0, 1 / 3),
     ("etcd", 256, 3.0, 1 / 3),
@@ -54,24 +54,26 @@ AIMS = (
 )
 
 # (store, in flight) -> one `LoadResult` per round
-Figures = dict[tuple[str, int], list[LoadResult]]
+Results = dict[tuple[str, int], list[LoadResult]]
 
 
-def measure(tell: Tell, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int) -> Report:
+def measure(
+    tell: Progress, *, nodes: int, against: str, inflight: tuple[int, ...], for_us: Micros, rounds: int
+) -> Report:
     """Measure faultline and the systems in `against` at each concurrency level."""
     peers = tuple(filter(None, against.split(",")))
-    unknown = [peer for peer in peers if peer not in PEERS]
+    unknown = [peer for peer in peers if peer not in BASELINES]
     if unknown:
-        raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(PEERS)})")
+        raise UsageError(f"--against: unknown system {unknown[0]!r} (choose from {', '.join(BASELINES)})")
     with asyncio.Runner(loop_factory=loop_factory()) as runner:
         figures = runner.run(_run_rounds(tell, nodes, peers, inflight, for_us / SECOND, rounds))
     return _report(nodes, peers, inflight, figures)
 
 
 async def _run_rounds(
-    tell: Tell, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
-) -> Figures:
-    figures: Figures = {}
+    tell: Progress, nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], for_s: float, rounds: int
+) -> Results:
+    figures: Results = {}
     for number in range(1, rounds + 1):
         for system in _create_systems(peers):
             tell(f"round {number} of {rounds}: {system.name}, {nodes} nodes")
@@ -84,8 +86,8 @@ async def _run_rounds(
     return figures
 
 
-def _create_systems(peers: tuple[str, ...]) -> list[Rival]:
-    systems: list[Rival] = [Faultline()]
+def _create_systems(peers: tuple[str, ...]) -> list[BenchedSystem]:
+    systems: list[BenchedSystem] = [Faultline()]
     if "etcd" in peers:
         systems.append(Etcd())
     if "pysyncobj" in peers:
@@ -114,13 +116,13 @@ def _metrics(found: LoadResult) -> dict[str, float]:
     }
 
 
-def _ratios(figures: Figures, peer: str, concurrency: int) -> tuple[float, float]:
+def _ratios(figures: Results, peer: str, concurrency: int) -> tuple[float, float]:
     """Return faultline's median (throughput, CPU per operation) ratios to the baseline's best setting per round."""
     per_s = []
     cpu = []
     for number, ours in enumerate(figures[OURS, concurrency]):
         best = max(
-            (figures[name, concurrency][number] for name in PEERS[peer]), key=lambda each: each.done / each.took_s
+            (figures[name, concurrency][number] for name in BASELINES[peer]), key=lambda each: each.done / each.took_s
         )
         mine = _metrics(ours)
         theirs = _metrics(best)
@@ -129,7 +131,7 @@ def _ratios(figures: Figures, peer: str, concurrency: int) -> tuple[float, float
     return statistics.median(per_s), statistics.median(cpu)
 
 
-def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figures: Figures) -> Report:
+def _report(nodes: int, peers: tuple[str, ...], inflight: tuple[int, ...], figures: Results) -> Report:
     rows = {
         f"{name} {concurrency}": {"store": name, "inflight": concurrency, **_row(found)}
         for (name, concurrency), found in figures.items()
@@ -175,7 +177,7 @@ def _lines(rows: dict[str, dict[str, Any]], ratios: dict[tuple[str, int], tuple[
 
 
 def _targets(ratios: dict[tuple[str, int], tuple[float, float]]) -> Iterator[Target]:
-    for peer, concurrency, times, part in AIMS:
+    for peer, concurrency, times, part in TARGETS:
         if (peer, concurrency) in ratios:
             per_s, cpu = ratios[peer, concurrency]
             yield Target(f"commits vs. {peer}, {concurrency} in flight", times, round(per_s, 2), "×", at_least=True)

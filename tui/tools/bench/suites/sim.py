@@ -20,7 +20,7 @@ from cluster.core.types import MS, SECOND
 from cluster.sim.run import Outcome, run
 from cluster.sim.setup import Setup
 from cluster.sim.world import World
-from tui.tools.bench.report import Report, Target, Tell, table
+from tui.tools.bench.report import Progress, Report, Target, table
 
 PARAMETERS: list[click.Parameter] = [
     click.Option(
@@ -58,7 +58,7 @@ class LoadRun(msgspec.Struct, frozen=True):
         return sum(getattr(outcome, field) for outcome in self.outcomes)
 
 
-def measure(tell: Tell, *, seeds: int, rounds: int, millions: int) -> Report:
+def measure(tell: Progress, *, seeds: int, rounds: int, millions: int) -> Report:
     """Run the workloads alternately for `rounds` rounds, then the memory test if `millions` is set."""
     runs: dict[str, list[LoadRun]] = {what: [] for what in LOADS}
     for number in range(1, rounds + 1):
@@ -131,7 +131,7 @@ def _cells(what: str, row: dict[str, float]) -> list[str]:
     ]
 
 
-def _memory_mb(tell: Tell, millions: int) -> list[float]:
+def _memory_mb(tell: Progress, millions: int) -> list[float]:
     """Run the default workload once, and return this process's RSS in MB after each million steps."""
     if not millions:
         return []

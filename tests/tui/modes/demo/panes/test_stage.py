@@ -8,28 +8,28 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards, entry, load
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import entry, load, load_specs
 from scenarios.watch.run_view import FaultSeen
 from tests.tui.builders import MODES, ui_state
-from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
+from tests.tui.golden.kept_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN, run_of, started, storm
-from tui.modes.demo.panes.agenda import listed
-from tui.modes.demo.panes.impact import harm_of, right_values
+from tui.modes.demo.panes.agenda import agenda_rows
+from tui.modes.demo.panes.impact import describe_allowed_values, impact_of
 from tui.modes.demo.panes.lanes import LANES_MAX, lanes
 from tui.modes.demo.panes.numerals import HEIGHT, large
 from tui.modes.demo.panes.stage import MARGIN
 from tui.modes.demo.panes.steps import next_row
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.panes.timeline import LEGEND
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
 SIZES = ((114, 30), (80, 18), (60, 12))
 MOMENTS = {
-    "nothing yet": kept_view(),
+    "nothing yet": initial_incident_view(),
     "broken runs": incidents_at(1.6, ("broken",)),
     "broken is judged": incidents_at(0, ("broken",)),
     "both run": incidents_at(1.6),
@@ -39,7 +39,7 @@ MOMENTS = {
 
 
 def ui_at(step: str, **fields: object) -> UiState:
-    return ui_state(replace(DemoState((kept().slug,), step=step), **fields), screen="demo", lab=False)
+    return ui_state(replace(DemoState((load_recorded_runs().slug,), step=step), **fields), screen="demo", lab=False)
 
 
 def text_at(
@@ -91,7 +91,7 @@ def test_question_is_complete_and_hides_the_answer(size: tuple[int, int]) -> Non
 @pytest.mark.parametrize("size", SIZES[:2])
 def test_impact_uses_the_demo_counter_on_both_sides(size: tuple[int, int]) -> None:
     before, after = (text_at("canonical", view, size=size) for view in (incidents_at(0.5), MOMENTS["over"]))
-    demo = load(kept().slug).card.demo
+    demo = load(load_recorded_runs().slug).card.demo
     assert demo is not None
     assert before.count(demo.counter.title) == after.count(demo.counter.title) == 2
     assert all(line.rstrip() in after for line in large(10))
@@ -133,14 +133,16 @@ def test_impact_without_a_counter_counts_affected_rows() -> None:
     run = incidents_at(1.6, ("broken",)).runs["broken"]
     assert run.opened is not None
     bare = replace(run, opened=replace(run.opened, view=replace(run.view, counter=())), counters=())
-    found = harm_of(bare)
+    found = impact_of(bare)
     assert found is not None
     assert found.of == "of 10 orders affected"
-    assert harm_of(replace(bare, went_ns=0)) is None
+    assert impact_of(replace(bare, went_ns=0)) is None
 
 
 def test_every_bad_condition_has_a_description() -> None:
-    told = {right_values(counter.bad) for card in cards() for counter in card.view.counter if counter.bad}
+    told = {
+        describe_allowed_values(counter.bad) for card in load_specs() for counter in card.view.counter if counter.bad
+    }
     assert {"at most 10", "at least 450", "below 600", "expected 27/27"} <= told
 
 
@@ -161,9 +163,9 @@ def test_excess_processes_are_counted() -> None:
     assert len([line for line in text if line]) == LANES_MAX + 1
 
 
-@pytest.mark.parametrize("slug", [card.scenario.slug for card in cards()])
+@pytest.mark.parametrize("slug", [card.scenario.slug for card in load_specs()])
 def test_every_incident_fits_a_small_terminal(slug: str) -> None:
-    view = IncidentView(card=card_of(entry(slug)))
+    view = IncidentView(card=build_incident_card(entry(slug)))
     for step in ("question", "remedies", "lesson"):
         ui = ui_state(DemoState((slug,), step=step), screen="demo")
         whole, small = (
@@ -175,14 +177,14 @@ def test_every_incident_fits_a_small_terminal(slug: str) -> None:
 
 @pytest.mark.parametrize("size", SIZES[:2])
 @pytest.mark.parametrize("step", ["canonical", "lesson"])
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_demo_lists_exactly_the_settings_that_the_fixed_run_changes(
-    card: Card, step: str, size: tuple[int, int]
+    card: IncidentSpec, step: str, size: tuple[int, int]
 ) -> None:
-    broken, fixed = card.toggles("broken"), card.toggles("canonical")
+    broken, fixed = card.variant_settings("broken"), card.variant_settings("canonical")
     changed = [(name, broken[name], fixed[name]) for name in broken if broken[name] != fixed[name]]
     assert changed
-    not_started = IncidentView(card=card_of(entry(card.slug)))
+    not_started = IncidentView(card=build_incident_card(entry(card.slug)))
     run = run_of(card.slug, started([proc.name for proc in card.proc]), 1_000)
     running = replace(not_started, runs={"broken": run, "canonical": replace(run, toggles=fixed)})
     for view in (not_started, running):
@@ -276,22 +278,22 @@ def test_large_numerals_render_all_digits() -> None:
 
 
 def test_agenda_lists_incidents_without_their_names() -> None:
-    told = [card.demo.headline if card.demo is not None else card.seed.task for card in cards()]
-    demo = DemoState(tuple(card.slug for card in cards()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
+    told = [card.demo.headline if card.demo is not None else card.seed.task for card in load_specs()]
+    demo = DemoState(tuple(card.slug for card in load_specs()), headlines=tuple(told), at=1, chosen=20, gone_s=754)
     for width, height in SIZES:
-        lines = ["".join(text for text, _ in row) for row in listed(demo, width, height)]
+        lines = ["".join(text for text, _ in row) for row in agenda_rows(demo, width, height)]
         assert len(lines) <= height
         (chosen,) = (line for line in lines if line.startswith(" ▸"))
         assert told[20].partition(". ")[0][:40] in chosen
         assert "12:34 elapsed" in lines[1]
-        assert not any(card.scenario.title in line for card in cards() for line in lines)
+        assert not any(card.scenario.title in line for card in load_specs() for line in lines)
 
 
-@pytest.mark.parametrize("card", [card for card in cards() if card.demo is not None], ids=lambda card: card.slug)
-def test_headline_and_impact_fit_a_small_terminal(card: Card) -> None:
+@pytest.mark.parametrize("card", [card for card in load_specs() if card.demo is not None], ids=lambda card: card.slug)
+def test_headline_and_impact_fit_a_small_terminal(card: IncidentSpec) -> None:
     assert card.demo is not None
     assert len(card.demo.counter.title) <= 80 // 2 - MARGIN - 1, "one of two beside each other in a small terminal"
-    (row,) = listed(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
+    (row,) = agenda_rows(DemoState((card.slug,), headlines=(card.demo.headline,)), 80, 18)[3:]
     assert "".join(text for text, _ in row).rstrip(".").endswith(card.demo.headline.partition(". ")[0].rstrip("."))
 
 

@@ -15,7 +15,7 @@ from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import sentence
 from tui.modes.incidents.panes.run_status import run_state_text
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 
 
@@ -73,5 +73,5 @@ def test_run_shows_its_expected_duration() -> None:
 
 def test_details_of_every_incident_wrap_without_truncation() -> None:
     for found in entries(read_all()):
-        lines = text_of("incident_card", IncidentView(card=card_of(found)), UIS["list"], 56, 1_000)
+        lines = text_of("incident_card", IncidentView(card=build_incident_card(found)), UIS["list"], 56, 1_000)
         assert not [line for line in lines if line.endswith("…")], found.row.slug

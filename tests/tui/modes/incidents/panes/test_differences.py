@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from scenarios.watch.differences import Change, Differences, Row, Value
 from tests.tui.golden.kept_runs import incidents_at
-from tests.tui.reading import lines, whole
+from tests.tui.reading import joined_text, lines
 from tui.modes.incidents.panes.differences import lines_of, lines_wanted, rows
 from tui.modes.incidents.view import IncidentCard, IncidentView, Toggle
 from tui.state import UiState
@@ -67,9 +67,9 @@ def test_setting_descriptions_are_shown_only_if_all_fit() -> None:
     assert view.card is not None
     view = replace(view, card=replace(view.card, toggles=(fencing,)))
     wanted = lines_wanted(view, 40)
-    assert "lock redis → raft: where the lock lives" in whole(rows(view, UiState(), 40, wanted))
-    assert "where the lock lives" in whole(rows(view, UiState(), 40, wanted - 1))  # blank lines are dropped first
-    assert "where the lock lives" not in whole(rows(view, UiState(), 40, wanted - 2))
+    assert "lock redis → raft: where the lock lives" in joined_text(rows(view, UiState(), 40, wanted))
+    assert "where the lock lives" in joined_text(rows(view, UiState(), 40, wanted - 1))  # blank lines are dropped first
+    assert "where the lock lives" not in joined_text(rows(view, UiState(), 40, wanted - 2))
 
 
 @pytest.mark.parametrize(("by_hand", "told"), [((), True), (("pause w1",), False)])
@@ -81,7 +81,7 @@ def test_root_cause_is_shown_only_for_the_original_faults(by_hand: tuple[str, ..
         for side, run in view.runs.items()
         if run.outcome
     }
-    said = whole(rows(replace(view, runs=runs), UiState(), 100, 30))
+    said = joined_text(rows(replace(view, runs=runs), UiState(), 100, 30))
     assert (view.card.mistake in said) == told
 
 

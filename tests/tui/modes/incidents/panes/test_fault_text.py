@@ -9,7 +9,12 @@ from scenarios.watch.run_view import FaultSeen
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.reading import lines
 from tui.modes.incidents.panes import pulse
-from tui.modes.incidents.panes.fault_text import fault_as_order, faults_in_words, standing_now, texts_that_fit
+from tui.modes.incidents.panes.fault_text import (
+    describe_active_fault,
+    describe_faults,
+    fault_as_command,
+    texts_that_fit,
+)
 from tui.state import UiState
 
 OVER = incidents_at()
@@ -43,7 +48,7 @@ def fault(do: str, target: str, ms: float | None = None, hits: int = 0) -> Fault
     ],
 )
 def test_similar_faults_are_described_once_with_their_targets(faults: list[FaultSeen], said: list[str]) -> None:
-    assert faults_in_words(replace(RUN, faults=tuple(faults))) == said
+    assert describe_faults(replace(RUN, faults=tuple(faults))) == said
 
 
 def test_simultaneous_faults_follow_spec_order() -> None:
@@ -55,18 +60,18 @@ def test_simultaneous_faults_follow_spec_order() -> None:
     ]
     later = replace(fault("kill", "payd"), landed_ns=RUN.went_ns + 1_000_000_000)
     said = ["terminated db1, restarted after 25 s", "terminated db2 and db3, restarted after 1 s", "killed payd"]
-    assert faults_in_words(replace(RUN, faults=(*others, seed, later))) == said
+    assert describe_faults(replace(RUN, faults=(*others, seed, later))) == said
 
 
 def test_link_fault_within_a_longer_one_is_omitted() -> None:
     def ended(ms: int, until_ms: int) -> FaultSeen:
         return replace(fault("slow", "kv1 | kv2 | kv3", float(ms)), ended_ns=RUN.went_ns + until_ms * 1_000_000)
 
-    assert faults_in_words(replace(RUN, faults=(ended(10_000, 10_000), ended(120, 120)))) == [
+    assert describe_faults(replace(RUN, faults=(ended(10_000, 10_000), ended(120, 120)))) == [
         "added latency to all links for 10 s"
     ]
     later = replace(ended(120, 10_120), landed_ns=RUN.went_ns + 10_000_000_000)
-    assert len(faults_in_words(replace(RUN, faults=(ended(10_000, 10_000), later)))) == 2
+    assert len(describe_faults(replace(RUN, faults=(ended(10_000, 10_000), later)))) == 2
 
 
 @pytest.mark.parametrize(
@@ -85,12 +90,12 @@ def test_link_fault_within_a_longer_one_is_omitted() -> None:
     ],
 )
 def test_active_fault_is_described_in_the_present_tense(struck: FaultSeen, said: str) -> None:
-    assert standing_now(RUN, struck) == said
+    assert describe_active_fault(RUN, struck) == said
 
 
 def test_both_ends_of_slow_links_fit_a_lane_label() -> None:
-    assert fault_as_order(RUN, fault("slow", "db1 db2 db3 | db4 db5 db6")) == "latency db1–3 | db4–6"
-    assert fault_as_order(RUN, fault("slow", "kv1 | kv2 | kv3")) == "latency all links"
+    assert fault_as_command(RUN, fault("slow", "db1 db2 db3 | db4 db5 db6")) == "latency db1–3 | db4–6"
+    assert fault_as_command(RUN, fault("slow", "kv1 | kv2 | kv3")) == "latency all links"
 
 
 def test_descriptions_that_do_not_fit_are_counted() -> None:

@@ -7,14 +7,14 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from scenarios.card.model import Card
-from scenarios.catalog import cards, entry
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import entry, load_specs
 from scenarios.watch.run_view import AskedFault, FaultSeen
 from tests.tui.golden.kept_runs import incidents_at
 from tests.tui.incident_views import with_late_setting
-from tui.modes.incidents.panes.manual_prompt import done
+from tui.modes.incidents.panes.manual_prompt import summarize_manual_faults
 from tui.modes.incidents.panes.narrator import rows
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -34,7 +34,7 @@ def told(view: IncidentView, width: int) -> list[str]:
 
 def test_prompt_names_the_target_and_every_answer() -> None:
     assert told(asking(PAUSE), 120) == [
-        f"{card_of(entry('stale-lock-holder')).window}. The run and its clocks are frozen. Inject a fault into w1?",
+        f"{build_incident_card(entry('stale-lock-holder')).window}. The run and its clocks are frozen. Inject a fault into w1?",
         "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, "
         ": for a command, or space to skip.",
     ]
@@ -109,7 +109,7 @@ def test_prompt_is_never_truncated(width: int, asks: tuple[AskedFault, ...]) -> 
 def test_different_offered_faults_are_listed_separately() -> None:
     run = incidents_at(sides=("broken",)).runs["broken"]
     killed = [FaultSeen(i, "kill", name, "time", 1_000.0, run.opens[0]) for i, name in enumerate(("w1", "w2"))]
-    assert done(replace(run, answers=("as it happened",), faults=tuple(killed))) == (
+    assert summarize_manual_faults(replace(run, answers=("as it happened",), faults=tuple(killed))) == (
         "You killed w1, inside the window, restarted after 1 s, and killed w2, restarted after 1 s"
     )
 
@@ -152,8 +152,8 @@ def test_link_fault_names_its_links(asks: tuple[AskedFault, ...], said: str) -> 
     assert told(asking(*asks), 80)[1] == said
 
 
-@pytest.mark.parametrize("card", cards(), ids=lambda card: card.slug)
-def test_fault_reason_fits_80_columns(card: Card) -> None:
+@pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
+def test_fault_reason_fits_80_columns(card: IncidentSpec) -> None:
     """The prompt uses the reason's first clause, up to a colon or semicolon."""
     for fault in card.fault:
         said = told(
@@ -163,5 +163,5 @@ def test_fault_reason_fits_80_columns(card: Card) -> None:
 
 
 def test_prompt_mentions_that_one_answer_covers_fifty_restarts() -> None:
-    first = next(card for card in cards() if card.slug == "gossip-storm").fault[0]
+    first = next(card for card in load_specs() if card.slug == "gossip-storm").fault[0]
     assert "rolling restart of all 50 nodes" in told(asking(AskedFault(first.do, "n1", 20.0, first.why)), 80)[0]

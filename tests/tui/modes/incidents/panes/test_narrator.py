@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import Entry, entries
 from scenarios.records.outcome import Violations
-from scenarios.watch.messages import NOTHING
+from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import FaultSeen
 from tests.tui.builders import with_fields
 from tests.tui.golden.kept_runs import incidents_at
@@ -15,7 +15,7 @@ from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
 from tests.tui.reading import lines
 from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
 from tui.modes.incidents.panes.narrator import rows, sentence
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 
 
 @pytest.mark.parametrize(
@@ -110,7 +110,7 @@ def test_manual_run_is_not_offered_without_faults() -> None:
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
 def test_every_spec_fault_can_be_injected_manually(found: Entry) -> None:
-    assert set(card_of(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
+    assert set(build_incident_card(found).deeds) <= {*PROCESS_FAULT_WORDS, *LINK_FAULT_WORDS}
 
 
 def test_broken_run_lists_symptoms_to_watch_between_faults() -> None:
@@ -218,7 +218,7 @@ def test_manual_setting_change_is_not_offered_for_repeat() -> None:
     )
     for answers, again in (
         (("as it happened",), "Press v to repeat this in both runs, with default settings."),
-        ((NOTHING,), "Press v to run both variants with the original faults."),
+        ((NO_FAULT,), "Press v to run both variants with the original faults."),
     ):
         said = sentence(replace(view, runs={"broken": replace(touched, answers=answers)}), UIS["run"])[0]
         assert said == f"FAIL with 10 violations after manual actions: set fencing=on and type alice. {again}"
@@ -271,7 +271,7 @@ def test_timeout_after_a_manual_kill_is_not_blamed_on_load() -> None:
     left = replace(
         run, ended_ns=run.went_ns + 12_000_000_000, faults=(killed,), answers=("crash w1",), outcome=harmless
     )
-    assert not left.ran_out, "or the next run would be slower"
+    assert not left.timed_out, "or the next run would be slower"
     said = sentence(replace(view, runs={"broken": left}), UIS["run"])[0]
     assert said.startswith("You killed w1")
     assert said.endswith(". Result: the workload never finished, so the run is inconclusive. Press m to retry.")

@@ -14,10 +14,10 @@ from scenarios.catalog import load
 from scenarios.records import Params
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.opening import opened
+from scenarios.watch.opening import describe_run
 from scenarios.watch.run_view import Cell, FaultSeen, RunView
 from tests.tui.builders import MODES, ui_state, with_fields
-from tests.tui.golden.kept_runs import incidents_at, kept, kept_view
+from tests.tui.golden.kept_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.panes.narrator import sentence
@@ -50,7 +50,7 @@ def crowded() -> IncidentView:
 
 VIEWS = {
     "nothing": IncidentView(),
-    "a list": IncidentView(listed=kept_view().listed),
+    "a list": IncidentView(listed=initial_incident_view().listed),
     "not built": replace(OVER, card=replace(OVER.card, built=False, toggles=()), runs={}),  # type: ignore[type-var]
     "not run": replace(OVER, runs={}, read=True),
     "starting": EMPTY_RUN,
@@ -70,7 +70,7 @@ LISTED = tuple(
     else replace(line, last={"broken": "VACUOUS", "canonical": "PASS"}, errors=dict.fromkeys(SIDES, NO_RUN))
     if line.n == 2
     else line
-    for line in kept_view().listed
+    for line in initial_incident_view().listed
 )
 VIEWS["hard list"] = IncidentView(listed=LISTED)
 BARS = ("incident_title", "incident_pulse", "incident_narrator")
@@ -232,7 +232,9 @@ def test_proxy_shows_its_link(src: str, dst: str, label: str) -> None:
 
 def test_held_lock_shows_owner_and_age_and_stays_visible() -> None:
     card = load("2pc-in-doubt").card
-    first = opened(card, Params(card.slug, "broken", card.toggles("broken"), 1, 1.0), Path("/nowhere"), [])
+    first = describe_run(
+        card, Params(card.slug, "broken", card.variant_settings("broken"), 1, 1.0), Path("/nowhere"), []
+    )
     second_ns = 1_000_000_000
     names = [f"A{number}" for number in range(1, 11)]
     promised = [{"mono_ns": i, "kind": "prepared", "account": name, "txn": f"t{i}"} for i, name in enumerate(names)]
@@ -371,12 +373,12 @@ def test_earlier_run_is_labelled() -> None:
         ),
     )
     view = beside("canonical", earlier=True)
-    assert ("  earlier run", "warn") in screen.beside("canonical", view, 100)
-    assert ("  earlier run", "warn") not in screen.beside("broken", view, 100)
+    assert ("  earlier run", "warn") in screen.title_suffix("canonical", view, 100)
+    assert ("  earlier run", "warn") not in screen.title_suffix("broken", view, 100)
     turned = replace(
         OVER, runs={"broken": replace(OVER.runs["broken"], toggles=OVER.runs["broken"].toggles | {"ttl_ms": "500"})}
     )
-    assert screen.beside("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
+    assert screen.title_suffix("broken", turned, 100)[0] == ("  ttl_ms=500*", "warn"), "what was turned stands first"
 
 
 def test_settings_that_do_not_fit_the_border_are_counted() -> None:
@@ -386,8 +388,8 @@ def test_settings_that_do_not_fit_the_border_are_counted() -> None:
             MODES,
         ),
     )
-    assert screen.beside("broken", OVER, 27) == (("  fencing=off", "dim"), ("  lock=redis", "dim"))
-    assert screen.beside("broken", OVER, 20) == (("  fencing=off", "dim"), ("  +1", "dim"))
+    assert screen.title_suffix("broken", OVER, 27) == (("  fencing=off", "dim"), ("  lock=redis", "dim"))
+    assert screen.title_suffix("broken", OVER, 20) == (("  fencing=off", "dim"), ("  +1", "dim"))
 
 
 def test_run_state_texts() -> None:
@@ -400,7 +402,7 @@ def test_run_state_texts() -> None:
 
 def test_recorded_pair_is_small() -> None:
     assert (Path(__file__).parents[3] / "golden" / "pair.runs").stat().st_size < 100_000
-    assert SIDES == tuple(kept().news)
+    assert SIDES == tuple(load_recorded_runs().news)
 
 
 def test_long_names_are_truncated_at_the_front() -> None:

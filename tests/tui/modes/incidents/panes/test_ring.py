@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.tui.incident_views import removed, view_of
-from tests.tui.reading import line_with, style_of, whole
+from tests.tui.reading import joined_text, line_with, style_of
 from tui.modes.incidents.panes import broken, ring
 from tui.state import UiState
 
@@ -29,13 +29,13 @@ def test_next_server_owns_the_keys_of_a_removed_server(ms: int, figures: set[str
 
 
 def test_removed_server_status_is_shown_inside_the_ring() -> None:
-    before = whole(ring.rows(removed(6_300), UiState(), 78, 7))
+    before = joined_text(ring.rows(removed(6_300), UiState(), 78, 7))
     assert "‖db3 paused 1.3 s · suspected" in before
     assert "removed by db1" in before
     after = ring.rows(removed(7_000), UiState(), 78, 7)
     assert "  ●db3 rows wiped 248 ✖ · removed by db1  " in line_with(after, "wiped")
     assert style_of(after, "248") == "bad"
-    assert "suspected" not in whole(after)
+    assert "suspected" not in joined_text(after)
 
 
 def test_received_rows_are_shown_beside_the_server() -> None:
@@ -48,11 +48,11 @@ def test_received_rows_are_shown_beside_the_server() -> None:
 @pytest.mark.parametrize(("width", "height"), [(58, 9), (58, 20), (112, 20)])
 def test_ring_digits_are_separated_from_names(width: int, height: int) -> None:
     for ms in (4_000, 6_300, 7_000):
-        text = whole(ring.rows(removed(ms), UiState(), width, height))
+        text = joined_text(ring.rows(removed(ms), UiState(), width, height))
         assert {*re.findall(r"db\d+", text)} == {f"db{number}" for number in range(1, 7)}
 
 
 def test_small_pane_falls_back_to_a_table() -> None:
     view = view_of("gc-false-positive", removed(7_000))
-    assert "rows received" in whole(broken.rows(view, UiState(), 100, 6))
-    assert "rows received" not in whole(broken.rows(view, UiState(), 100, 9))
+    assert "rows received" in joined_text(broken.rows(view, UiState(), 100, 6))
+    assert "rows received" not in joined_text(broken.rows(view, UiState(), 100, 9))

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import old_configuration, seedless, view_of
-from tests.tui.reading import line_with, lines, style_of, whole
+from tests.tui.reading import joined_text, line_with, lines, style_of
 from tui.modes.incidents.panes import broken
 from tui.modes.incidents.panes.run_panel import drawing
 from tui.modes.incidents.panes.servers import current_activity, racks
@@ -69,5 +69,5 @@ def test_process_table_hides_a_dead_leader_role_and_marks_values() -> None:
 def test_passing_run_has_no_red_values() -> None:
     run = seedless()
     passed = Outcome("seed-bootstrap", "broken", {}, 1, 1.0, "PASS", Violations(0, {}, ()), {}, {}, 1.0, "")
-    assert "exits 2 ✖" in whole(racks(run, UiState(), 58, 8))
-    assert "exits 2 ▒" in whole(racks(replace(run, outcome=passed), UiState(), 58, 8))
+    assert "exits 2 ✖" in joined_text(racks(run, UiState(), 58, 8))
+    assert "exits 2 ▒" in joined_text(racks(replace(run, outcome=passed), UiState(), 58, 8))

@@ -8,7 +8,7 @@ from scenarios.catalog import Entry, entries
 from tests.tui.builders import ui_state
 from tests.tui.reading import lines
 from tui.modes.incidents.panes.settings import cells_wanted, rows
-from tui.modes.incidents.runs import card_of
+from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState
 
@@ -17,7 +17,7 @@ from tui.state import UiState
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
 def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
-    untouched = IncidentView(card=card_of(found))
+    untouched = IncidentView(card=build_incident_card(found))
     other = next(toggle for toggle in untouched.toggles if toggle.broken != toggle.canonical)
     turned = IncidentView(card=untouched.card, chosen={"broken": {other.name: other.canonical}})
     for view in (untouched, turned):
@@ -30,7 +30,7 @@ def test_values_and_next_run_label_are_not_truncated(found: Entry) -> None:
     "found", [found for found in entries() if found.card is not None], ids=lambda found: found.row.slug
 )
 def test_description_is_complete_on_a_small_terminal(found: Entry) -> None:
-    view = IncidentView(card=card_of(found))
+    view = IncidentView(card=build_incident_card(found))
     for toggle in view.toggles:
         told = lines(rows(view, ui_state(screen="run", toggle=toggle.name), 78, 6))
         assert " ".join(toggle.help.split()) in " ".join(" ".join(told).split())

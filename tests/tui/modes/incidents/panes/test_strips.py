@@ -8,7 +8,7 @@ import pytest
 
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import run_of, view_of
-from tests.tui.reading import lines, style_of, whole
+from tests.tui.reading import joined_text, lines, style_of
 from tui.modes.incidents.panes import broken, strips
 from tui.state import UiState
 
@@ -55,7 +55,7 @@ def test_incident_shows_the_owner_of_marked_entries() -> None:
     view = view_of(
         "cms-collateral", sketch({"levels": "9" * 256, "marked": [3]}, {"levels": "9" * 256, "marked": [77]})
     )
-    shown = whole(broken.rows(view, UiState(), 78, 8))
+    shown = joined_text(broken.rows(view, UiState(), 78, 8))
     assert shown.count("◆") == 3  # the note, and one in each row
     assert "198.18.0.28" in shown
 

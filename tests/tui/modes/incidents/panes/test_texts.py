@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.incident_views import three_texts, view_of
-from tests.tui.reading import lines, whole
+from tests.tui.reading import joined_text, lines
 from tui.modes.incidents.panes import broken
 from tui.state import Row, UiState
 
@@ -28,7 +28,7 @@ def test_editor_shows_pending_edits_and_sync_state() -> None:
         "●docs  ✓ in sync  revision 11",
     ]
     assert inverted(found) == []
-    assert whole(rows("other ")).count("differs") == 3
+    assert joined_text(rows("other ")).count("differs") == 3
 
 
 def test_metric_is_complete_or_omitted() -> None:
@@ -59,9 +59,9 @@ def test_long_texts_are_aligned_at_the_divergence() -> None:
 
 
 def test_small_pane_falls_back_to_a_table() -> None:
-    assert " replica pending" in whole(rows(width=29))
-    assert " replica pending" in whole(rows(height=7))
-    assert " replica pending" not in whole(rows(height=9))
+    assert " replica pending" in joined_text(rows(width=29))
+    assert " replica pending" in joined_text(rows(height=7))
+    assert " replica pending" not in joined_text(rows(height=9))
 
 
 def test_line_count_is_independent_of_the_texts() -> None:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import carts, oceans_apart, profiles, run_of, view_of
-from tests.tui.reading import lines, style_of, whole
+from tests.tui.reading import joined_text, lines, style_of
 from tui.modes.incidents.panes import broken, tiles
 from tui.state import UiState
 
@@ -79,9 +79,9 @@ def test_tiles_are_aligned_on_both_sides() -> None:
 def test_note_explains_glyphs_and_small_pane_uses_a_table() -> None:
     view = view_of("one-quorum-stale", carts())
     assert carts().view.note
-    assert carts().view.note in whole(broken.rows(view, UiState(), 58, 12))
+    assert carts().view.note in joined_text(broken.rows(view, UiState(), 58, 12))
     small = broken.rows(view, UiState(), 36, 9)
-    assert "carts" in whole(small)
+    assert "carts" in joined_text(small)
     assert style_of(broken.rows(view, UiState(), 58, 12), "✖") == "bad"
 
 
@@ -95,5 +95,5 @@ def test_note_stays_visible_when_tiles_are_full() -> None:
 def test_lost_field_is_bad_and_unread_field_is_neutral() -> None:
     email, phone = ("".join("".join(tile(profiles(), number, 58, 9)[1:]).split()) for number in (0, 1))
     assert (email, phone) == ("✖" * 30 + "s" * 20, "✓" * 30 + "s" * 20)
-    shown = whole(broken.rows(view_of("lww-lost-update", profiles()), UiState(), 78, 9))
+    shown = joined_text(broken.rows(view_of("lww-lost-update", profiles()), UiState(), 78, 9))
     assert "Europe clock skew 0.0 s America clock skew 2.0 s" in shown

@@ -12,7 +12,7 @@ from rich.cells import cell_len
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
-from tests.tui.reading import whole
+from tests.tui.reading import joined_text
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 
@@ -21,14 +21,14 @@ VIEWS = {
     "fresh": sample.fresh(),
     "healthy": sample.healthy(),
     "one node": sample.healthy(1, 1),
-    "mock-up": sample.mock_up(),
+    "mock-up": sample.split_brain(),
     "no leader": sample.no_leader(),
     "fifty": sample.fifty(50, split=True),
     "stopped wave": sample.stopped_wave(),
     "full wave": sample.full_wave(),
     "closed": replace(sample.healthy(), closed="the operator left"),
-    "frozen": replace(sample.mock_up(), frozen=True),
-    "mended": sample.mended(),
+    "frozen": replace(sample.split_brain(), frozen=True),
+    "mended": sample.healed_faults(),
 }
 PANES = (
     "lanes",
@@ -95,5 +95,5 @@ def test_no_pane_is_ever_empty(name: str) -> None:
 @pytest.mark.parametrize("name", ["wave", "spread", "faultlist"])
 def test_observer_sees_no_operator_keys(name: str) -> None:
     view = replace(sample.healthy(), rumours=(), faults={})
-    texts = [whole(pane_of(name)(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]
+    texts = [joined_text(pane_of(name)(view, UiState(observer=observer), 118, 12)) for observer in (False, True)]
     assert [bool(re.search(r"press n|p partition", text)) for text in texts] == [True, False]

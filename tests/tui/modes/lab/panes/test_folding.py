@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.telemetry.view import LANDMARKS, LogLine
-from tui.modes.lab.panes.folding import QUIET_US, Folded, folded
+from tui.modes.lab.panes.folding import QUIET_US, LineGroup, group_lines
 
 MS = 1_000
 GRANT = "grants n3 its pre-vote for term 2: its log ends at 83 (term 1), mine at 83"
@@ -16,7 +16,7 @@ def line(at_ms: int, node: str, kind: str, text: str, fault: int = 0, **fields) 
     return LogLine(at_us=at_ms * MS, node=node, kind=kind, text=text, fault=fault, **fields)
 
 
-def read(found: list[Folded]) -> list[str]:
+def read(found: list[LineGroup]) -> list[str]:
     return [f"{fold.who} {fold.kind} {fold.text}{fold.tail}" for fold in found]
 
 
@@ -25,7 +25,7 @@ def test_repeated_vote_requests_fold_into_two_lines() -> None:
         line(at, "n1" if at % 300 else "n3", "VOTE", f"grants n{3 if at % 300 else 1} its pre-vote")
         for at in range(0, 9_001, 150)
     ]
-    assert read(folded(log)) == [
+    assert read(group_lines(log)) == [
         "n3 VOTE grants n1 its pre-vote ×31, for 9.0 s",
         "n1 VOTE grants n3 its pre-vote ×30, for 8.7 s",
     ]
@@ -33,8 +33,8 @@ def test_repeated_vote_requests_fold_into_two_lines() -> None:
 
 def test_same_event_from_several_nodes_is_one_line() -> None:
     log = [line(at, f"n{at}", "START", "started") for at in range(1, 51)]
-    assert read(folded(log)) == ["n1+49 START started"]
-    assert folded(log)[0].nodes == tuple(f"n{number}" for number in range(1, 51))
+    assert read(group_lines(log)) == ["n1+49 START started"]
+    assert group_lines(log)[0].nodes == tuple(f"n{number}" for number in range(1, 51))
 
 
 def test_measurements_fold_into_a_range() -> None:
@@ -43,38 +43,38 @@ def test_measurements_fold_into_a_range() -> None:
         line(9, "n2", "SUSPECT", "n1, silent for 1000 ms, φ 8.1 (true)"),
         line(9, "n5", "SUSPECT", "n1, silent for 98 ms, φ 8.1 (true)"),
     ]
-    assert read(folded(log)) == ["n4+2 SUSPECT n1, silent for 98–1000 ms, φ 8.1 (true)"]
+    assert read(group_lines(log)) == ["n4+2 SUSPECT n1, silent for 98–1000 ms, φ 8.1 (true)"]
 
 
 def test_other_numbers_keep_lines_apart() -> None:
     log = [line(0, "n1", "VOTE", GRANT), line(1, "n2", "VOTE", GRANT.replace("mine at 83", "mine at 82"))]
-    assert len(folded(log)) == 2
+    assert len(group_lines(log)) == 2
     truths = [
         line(at, "n1", "SUSPECT", f"n2, silent for 4 ms, φ 8.0 ({truth})") for at, truth in enumerate(("true", "false"))
     ]
-    assert len(folded(truths)) == 2
+    assert len(group_lines(truths)) == 2
 
 
 def test_no_fold_spans_a_landmark() -> None:
     for kind in sorted(LANDMARKS):
         log = [line(0, "n1", "VOTE", GRANT), line(10, "n2", kind, "something"), line(20, "n1", "VOTE", GRANT)]
-        assert [fold.kind for fold in folded(log)] == ["VOTE", kind, "VOTE"]
+        assert [fold.kind for fold in group_lines(log)] == ["VOTE", kind, "VOTE"]
 
 
 def test_landmarks_themselves_are_never_folded() -> None:
-    assert len(folded([line(0, "n1", "FAULT", "pause n1"), line(1, "n1", "FAULT", "pause n1")])) == 2
+    assert len(group_lines([line(0, "n1", "FAULT", "pause n1"), line(1, "n1", "FAULT", "pause n1")])) == 2
 
 
 def test_events_of_different_faults_are_not_folded() -> None:
-    assert len(folded([line(0, "n1", "DOWN", "SIGKILL", 1), line(1, "n2", "DOWN", "SIGKILL", 2)])) == 2
+    assert len(group_lines([line(0, "n1", "DOWN", "SIGKILL", 1), line(1, "n2", "DOWN", "SIGKILL", 2)])) == 2
 
 
 def test_opposite_event_ends_the_nodes_fold() -> None:
     suspect, clear = "n2, silent for 400 ms, φ 8.0 (false)", "n2 no longer suspected"
     flapping = [line(0, "n1", "SUSPECT", suspect), line(90, "n1", "CLEAR", clear), line(180, "n1", "SUSPECT", suspect)]
-    assert [fold.kind for fold in folded(flapping)] == ["SUSPECT", "CLEAR", "SUSPECT"]
+    assert [fold.kind for fold in group_lines(flapping)] == ["SUSPECT", "CLEAR", "SUSPECT"]
     others = [flapping[0], line(90, "n3", "CLEAR", clear), line(180, "n1", "SUSPECT", suspect)]
-    assert [fold.kind for fold in folded(others)] == ["SUSPECT", "CLEAR"]
+    assert [fold.kind for fold in group_lines(others)] == ["SUSPECT", "CLEAR"]
 
 
 def test_quiet_period_ends_a_fold() -> None:
@@ -83,11 +83,11 @@ def test_quiet_period_ends_a_fold() -> None:
         line(QUIET_US // MS, "n1", "VOTE", GRANT),
         line(2 * QUIET_US // MS + 1, "n1", "VOTE", GRANT),
     ]
-    assert [fold.times for fold in folded(log)] == [2, 1]
+    assert [fold.times for fold in group_lines(log)] == [2, 1]
 
 
 def test_lab_event_has_no_node_name() -> None:
-    assert [fold.who for fold in folded([line(0, "", "LAB", "5 nodes")])] == [""]
+    assert [fold.who for fold in group_lines([line(0, "", "LAB", "5 nodes")])] == [""]
 
 
 def test_large_cluster_folds_subjects() -> None:
@@ -95,24 +95,26 @@ def test_large_cluster_folds_subjects() -> None:
         line(at, f"n{at % 3}", "SUSPECT", f"n{at}, silent for {400 + at} ms, φ 8.0 (true)", subject=f"n{at}")
         for at in range(40, 50)
     ]
-    assert read(folded(log, crowd=True)) == ["n1+2 SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"]
-    assert len(folded(log)) == 10
+    assert read(group_lines(log, crowd=True)) == [
+        "n1+2 SUSPECT n40 and 9 more, silent for 440–449 ms, φ 8.0 (true) ×10"
+    ]
+    assert len(group_lines(log)) == 10
     heard = [line(at, "n1", "CLEAR", f"n{at} no longer suspected", subject=f"n{at}") for at in (2, 3)]
-    assert read(folded(heard, crowd=True)) == ["n1 CLEAR n2 and 1 more no longer suspected ×2"]
+    assert read(group_lines(heard, crowd=True)) == ["n1 CLEAR n2 and 1 more no longer suspected ×2"]
 
 
 def test_folding_does_not_depend_on_the_words_around_subjects_and_measurements():
     suspicions = [
         line(at, "n1", "SUSPECT", f"phi={at}.5 for node n{at} after {at}00 ms", subject=f"n{at}") for at in (2, 3)
     ]
-    assert [fold.text for fold in folded(suspicions, crowd=True)] == [
+    assert [fold.text for fold in group_lines(suspicions, crowd=True)] == [
         "phi=2.5–3.5 for node n2 and 1 more after 200–300 ms"
     ]
     starts = [
         line(at, f"n{at}", "READY", f"process {70 + at}, term {term}", pid=70 + at)
         for at, term in ((1, 4), (2, 4), (3, 5))
     ]
-    assert [fold.text for fold in folded(starts)] == ["process 71–72, term 4", "process 73, term 5"]
+    assert [fold.text for fold in group_lines(starts)] == ["process 71–72, term 4", "process 73, term 5"]
 
 
 def test_large_cluster_keeps_false_verdicts_separate() -> None:
@@ -120,7 +122,7 @@ def test_large_cluster_keeps_false_verdicts_separate() -> None:
         line(0, "n1", "SUSPECT", "n2, silent for 4 ms (true)"),
         line(1, "n1", "SUSPECT", "n3, silent for 4 ms (false)"),
     ]
-    assert len(folded(log, crowd=True)) == 2
+    assert len(group_lines(log, crowd=True)) == 2
 
 
 LINES = st.lists(
@@ -141,7 +143,7 @@ def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str,
     for wait_ms, node, kind, text, fault in drawn:
         at_ms += wait_ms
         log.append(line(at_ms, node, kind, text, fault))
-    found = folded(log, crowd=crowd)
+    found = group_lines(log, crowd=crowd)
     assert sum(fold.times for fold in found) == len(log)
     assert [fold.first_us for fold in found] == sorted(fold.first_us for fold in found)
     assert {(node, fold.kind, fold.fault) for fold in found for node in fold.nodes} == {
@@ -154,7 +156,7 @@ def test_folding_preserves_count_and_order(drawn: list[tuple[int, str, str, str,
 def test_folding_is_stable_under_appends(drawn: list[tuple[int, str, str, str, int]]) -> None:
     """Later events can extend a displayed line, but never move it."""
     log = [line(place * 100, node, kind, text, fault) for place, (_, node, kind, text, fault) in enumerate(drawn)]
-    part, whole = folded(log[: len(log) // 2]), folded(log)
+    part, whole = group_lines(log[: len(log) // 2]), group_lines(log)
     assert [(fold.first_us, fold.kind) for fold in part] == [(fold.first_us, fold.kind) for fold in whole[: len(part)]]
     assert all(before.times <= after.times for before, after in zip(part, whole, strict=False))
 
@@ -168,4 +170,4 @@ def test_lines_are_ordered_by_event_time() -> None:
         line(155, "n3", "ELECT", "stands for term 2"),
         line(20, "", "LIGHT", "told later"),
     ]
-    assert [fold.first_us // MS for fold in folded(log)] == [0, 155, 160, 173, 20]
+    assert [fold.first_us // MS for fold in group_lines(log)] == [0, 155, 160, 173, 20]

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.quorum import quorums
+from cluster.telemetry.quorum import quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
@@ -50,10 +50,10 @@ def test_title_shows_freeze_duration_and_time() -> None:
 
 def test_pause_faults_apply_while_frozen() -> None:
     view = views.stopped(
-        views.build(views.Stage(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
+        views.build(views.ClusterSpec(paused=("n2",), faults=(views.fault(18, "pause", "pause n2", ("n2",)),)))
     )
     assert states_of(view)["n2"] == "paused"
-    at_us = view.heard_us
+    at_us = view.latest_event_us
     more = e.FaultBegan(at_us, 19, "pause", "pause n1", "pause n1", ("n1",), 0, "you")
     view = fold_all(view, [more, e.FaultEnded(at_us, 18, "healed", "")])
     assert {node: state for node, state in states_of(view).items() if node in ("n1", "n2")} == {
@@ -69,7 +69,7 @@ def test_pending_writes_do_not_age_while_frozen() -> None:
     assert leader is not None
     view = fold_all(view, [replace(leader, at_us=view.now_us, last_index=leader.commit + 2)])
     assert view.waiting.since_us
-    assert quorums(views.released(views.stopped(view))) == quorums(view)
+    assert quorum_statuses(views.released(views.stopped(view))) == quorum_statuses(view)
 
 
 def test_sparklines_have_no_dip_after_freeze() -> None:
@@ -84,13 +84,13 @@ def test_sparklines_have_no_dip_after_freeze() -> None:
     ("view", "said"),
     [
         (
-            views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")), stale=("n4",))),
+            views.build(views.ClusterSpec(sides=(("n1", "n2", "n3"), ("n4", "n5")), stale=("n4",))),
             "n3 and n4 both act as leader: n4 has not seen term 8 and cannot commit.",
         ),
         (views.healthy(), "Leader n3 (term 8) reaches 5 of 5 voters."),
         (views.no_leader(), "No leader: n2 is requesting votes."),
         (
-            views.build(views.Stage(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
+            views.build(views.ClusterSpec(paused=("n3",), faults=(views.fault(18, "pause", "pause n3", ("n3",)),))),
             "Leader n3 (term 8) is paused.",
         ),
     ],

@@ -9,16 +9,16 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView, LogLine
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines, style_of, whole
+from tests.tui.reading import joined_text, line_with, lines, style_of
 from tui.modes.lab.panes import inspector
 
 
 def told(view: ClusterView, node: str, width: int = 100, height: int = 400) -> str:
-    return whole(inspector.rows(view, ui_state(cursor=node), width, height))
+    return joined_text(inspector.rows(view, ui_state(cursor=node), width, height))
 
 
 def test_stale_leader_is_flagged() -> None:
-    text = told(sample.mock_up(), "n4")
+    text = told(sample.split_brain(), "n4")
     assert text.startswith("◆ n4 stale leader side B")
     assert "process running for 2:41, pid 4004" in text
     assert "reaches n4 and n9: 2 of 9 voters, 5 needed" in text
@@ -28,11 +28,11 @@ def test_stale_leader_is_flagged() -> None:
 
 
 def test_healthy_leader_is_not_flagged() -> None:
-    rows = inspector.rows(sample.mock_up(), ui_state(cursor="n3"), 100, 400)
-    assert "leader in term 8, voted for itself" in whole(rows)
+    rows = inspector.rows(sample.split_brain(), ui_state(cursor="n3"), 100, 400)
+    assert "leader in term 8, voted for itself" in joined_text(rows)
     assert style_of(rows, "leader in term 8") == "good"
-    assert "2 entries not committed" in whole(rows)
-    assert "quorum contact 12 ms ago" in whole(rows)
+    assert "2 entries not committed" in joined_text(rows)
+    assert "quorum contact 12 ms ago" in joined_text(rows)
 
 
 def test_old_report_is_marked() -> None:
@@ -47,7 +47,7 @@ def test_old_report_is_marked() -> None:
 
 
 def test_peers_show_both_directions_of_suspicion() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     state = view.nodes["n4"].state
     assert state is not None
     about = tuple(sample.replace(b, phi_tenths=15) if b.node == "n9" else b for b in state.beliefs)
@@ -89,7 +89,7 @@ def test_disk_clock_and_warnings_are_shown() -> None:
 
 
 def test_related_events_are_listed_newest_first() -> None:
-    rows = inspector.rows(sample.mock_up(), ui_state(cursor="n4"), 200, 400)
+    rows = inspector.rows(sample.split_brain(), ui_state(cursor="n4"), 200, 400)
     text = lines(rows)
     start = next(place for place, line in enumerate(text) if line.startswith("events, newest first"))
     times, kinds = zip(*(line.split()[:2] for line in text[start + 1 :]), strict=True)
@@ -132,7 +132,7 @@ def test_events_use_full_width_below_short_peer_table() -> None:
 
 
 def test_what_does_not_fit_can_be_scrolled_to() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     rows = lines(inspector.rows(view, ui_state(cursor="n4"), 80, 12))
     assert rows[-1].startswith("… ")
     below = lines(inspector.rows(view, ui_state(cursor="n4", scroll=10**6), 80, 12))
@@ -143,4 +143,4 @@ def test_what_does_not_fit_can_be_scrolled_to() -> None:
 def test_unknown_node_is_reported() -> None:
     assert told(sample.healthy(), "n77") == "Unknown node n77."
     assert "no report since" in told(sample.fresh(), "n1")
-    assert "non-voting" in told(sample.mock_up(), "n10")
+    assert "non-voting" in told(sample.split_brain(), "n10")

@@ -16,12 +16,12 @@ from tui.state import UiState
 
 def chosen(view: ClusterView, place: int) -> UiState:
     """Return a UI state that selects this line of the unfiltered log."""
-    return ui_state(follow=False, line=log_lines.line_keys(log_lines.shown(view, UiState()))[place])
+    return ui_state(follow=False, line=log_lines.line_keys(log_lines.filtered_lines(view, UiState()))[place])
 
 
 def moved(view: ClusterView, ui: UiState, *steps: int) -> UiState:
     for by in steps:
-        ui = r.reduce(ui, LineChosen(log_lines.line_moved_to(log_lines.shown(view, ui), ui, by)))
+        ui = r.reduce(ui, LineChosen(log_lines.line_moved_to(log_lines.filtered_lines(view, ui), ui, by)))
     return ui
 
 
@@ -30,7 +30,7 @@ def marked(view: ClusterView, ui: UiState, height: int = 8) -> list[str]:
 
 
 def test_moving_up_selects_newest_and_moving_past_it_follows() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     newest = lines(events.rows(view, UiState(), 118, 8))[-1]
     assert marked(view, UiState()) == []
     assert marked(view, moved(view, UiState(), -1)) == [f"▸{newest[1:]}"]
@@ -39,13 +39,13 @@ def test_moving_up_selects_newest_and_moving_past_it_follows() -> None:
 
 
 def test_the_chosen_line_is_shown_wherever_it_is() -> None:
-    view = sample.mock_up()
-    for place in range(len(log_lines.shown(view, UiState()))):
+    view = sample.split_brain()
+    for place in range(len(log_lines.filtered_lines(view, UiState()))):
         assert len(marked(view, chosen(view, place), height=5)) == 1
 
 
 def test_selection_is_stable_as_events_arrive() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     ui = moved(view, UiState(), -12)
     before = events.rows(view, ui, 118, 8)
     more = fold_all(view, [e.NodeComplaint("n1", view.now_us + number, f"garbage {number}") for number in range(5)])
@@ -60,7 +60,7 @@ def test_simultaneous_lines_are_selectable() -> None:
 
 
 def test_selection_returns_when_filter_is_cleared() -> None:
-    view = fold(sample.mock_up(), e.NodeComplaint("n1", sample.ZERO, "garbage"))
+    view = fold(sample.split_brain(), e.NodeComplaint("n1", sample.ZERO, "garbage"))
     ui = moved(view, UiState(), -3)
     hidden = r.reduce(ui, r.FilterChanged("LEADER"))
     assert "LEADER" in marked(view, hidden)[0]

@@ -18,17 +18,21 @@ from tui.state import UiState
 @pytest.mark.parametrize(
     ("view", "said", "style"),
     [
-        (views.red_light(), "The client history is not linearizable: k3", "bad"),
+        (views.violated_check(), "The client history is not linearizable: k3", "bad"),
         (views.frozen_world(), "The lab is frozen. Leader n3 (term 8)", "warn"),
         (views.fresh(), "The nodes are starting", "dim"),
         (views.quorum_lost(), "2 of 5 voters running, 3 needed", "bad"),
         (views.no_leader(), "No leader. The first voter whose election timeout expires", "warn"),
-        (views.mock_up(), "n4 (side B) is a stale leader from term 7. It reaches 3 of 12 voters and needs 7", "warn"),
-        (views.build(views.Stage(paused=("n3",))), "Leader n3 (term 8) is paused", "warn"),
+        (
+            views.split_brain(),
+            "n4 (side B) is a stale leader from term 7. It reaches 3 of 12 voters and needs 7",
+            "warn",
+        ),
+        (views.build(views.ClusterSpec(paused=("n3",))), "Leader n3 (term 8) is paused", "warn"),
         (views.crashed_follower(), "is down. 4 of 5 voters are running: the cluster tolerates 1 more failure.", "warn"),
         (views.gray_disk(), "n3 has a stalled disk", "warn"),
         (views.one_way(), "n3 (term 8) reaches only 1 of 5 voters", "warn"),
-        (views.build(views.Stage(one_way=(("n1", "n2"),))), "messages from n1 to n2 are dropped", "warn"),
+        (views.build(views.ClusterSpec(one_way=(("n1", "n2"),))), "messages from n1 to n2 are dropped", "warn"),
         (views.healed(), "n3 is the leader in term 8", "good"),
         (
             views.healthy(),
@@ -59,7 +63,7 @@ def test_highest_priority_rule_wins(view: ClusterView, said: str, style: str) ->
 
 
 def test_partition_names_both_sides() -> None:
-    text, _ = narrator.sentence(views.build(views.Stage(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
+    text, _ = narrator.sentence(views.build(views.ClusterSpec(sides=(("n1", "n2", "n3"), ("n4", "n5")))))
     assert text == (
         "Network partition. Leader n3 (term 8) reaches 3 voters and can commit. "
         "n4 and n5 cannot elect a leader or commit."
@@ -67,32 +71,32 @@ def test_partition_names_both_sides() -> None:
 
 
 def test_minority_leader_cannot_commit() -> None:
-    text, _ = narrator.sentence(views.build(views.Stage(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
+    text, _ = narrator.sentence(views.build(views.ClusterSpec(sides=(("n3", "n1"), ("n2", "n4", "n5")))))
     assert text.startswith("Leader n3 (term 8) reaches only 2 of 5 voters and cannot commit")
 
 
 @pytest.mark.parametrize("kind", narrator.EFFECT_OF_FAULT)
 def test_degrading_fault_describes_its_effect(kind: str) -> None:
-    text, _ = narrator.sentence(views.build(views.Stage(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),))))
+    text, _ = narrator.sentence(views.build(views.ClusterSpec(faults=(views.fault(4, kind, f"{kind} n1", ("n1",)),))))
     assert text.startswith(f"Active fault: {display_command(kind)} n1. ")
     assert text.count(".") == 2
 
 
 def test_lagging_follower_is_named_after_faults_end() -> None:
-    text, style = narrator.sentence(views.build(views.Stage(behind={"n2": 400, "n4": 20})))
+    text, style = narrator.sentence(views.build(views.ClusterSpec(behind={"n2": 400, "n4": 20})))
     assert "n2 is catching up: 400 entries behind leader n3" in text
     assert style == "good"
 
 
 def test_lost_writes_precede_other_violations() -> None:
     lights = [e.LightChanged(1, name, "violated", f"why {name}", 3) for name in ("linearizable", "acked")]
-    assert narrator.sentence(fold_all(views.mock_up(), lights))[0] == "Data loss: why acked"
+    assert narrator.sentence(fold_all(views.split_brain(), lights))[0] == "Data loss: why acked"
 
 
 @pytest.mark.parametrize("width", exhaustive_except([60, 80, 120, 200], [60]))
 def test_narration_takes_at_most_two_rows(width: int) -> None:
     for view in (
-        views.mock_up(),
+        views.split_brain(),
         views.fifty(),
         views.three_sides(),
         views.ring_cut(),
@@ -114,7 +118,7 @@ def test_hint_key_is_shown_only_if_allowed() -> None:
 
 def test_hung_disks_prevent_election() -> None:
     view = views.build(
-        views.Stage(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
+        views.ClusterSpec(leader=None, lost_at_us=views.NOW - 900_000, disks={"n1": "hang", "n2": "hang", "n4": "hang"})
     )
     text, style = narrator.sentence(view)
     assert "only 2 of 5 voters can write their vote to disk" in text

@@ -12,7 +12,7 @@ EVERY = (
     EMPTY,
     views.healthy(),
     views.fifty(),
-    views.mock_up(),
+    views.split_brain(),
     views.no_leader(),
     views.fresh(),
     views.one_way(),
@@ -23,7 +23,7 @@ EVERY = (
     views.quorum_lost(),
     views.gray_disk(),
     views.false_suspicion(),
-    views.red_light(),
+    views.violated_check(),
     views.healed(),
     views.isolated_leader(),
     views.frozen_world(),
@@ -52,7 +52,13 @@ def test_symbols_become_words(drawn: str, said: str) -> None:
 
 @pytest.mark.parametrize("view", EVERY)
 def test_output_has_only_letters_digits_and_punctuation(view: ClusterView) -> None:
-    answers = (plain_text.standing, plain_text.reasons, plain_text.nodes, plain_text.faults, plain_text.happened)
+    answers = (
+        plain_text.describe_status,
+        plain_text.reasons,
+        plain_text.nodes,
+        plain_text.faults,
+        plain_text.describe_events,
+    )
     for line in (line for answer in answers for line in answer(view)):
         assert line.isascii(), line
         assert not set(line) & set("#|>*"), line
@@ -68,5 +74,5 @@ def test_stalled_commits_are_explained() -> None:
 
 def test_node_description_has_role_and_problems() -> None:
     assert plain_text.node(views.healthy(), "n3") == "n3 is the leader in term 8 and has committed up to entry 1204."
-    assert "n4 is a stale leader from term 7" in " ".join(plain_text.nodes(views.mock_up()))
+    assert "n4 is a stale leader from term 7" in " ".join(plain_text.nodes(views.split_brain()))
     assert "n5 has been down for " in " ".join(plain_text.nodes(views.crashed_follower()))

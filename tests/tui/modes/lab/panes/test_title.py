@@ -14,7 +14,7 @@ from tui.modes.debugger.panes import title as time_title
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import NO_RUN
 from tui.modes.incidents.panes import title as incident_title
-from tui.modes.incidents.view import NOTHING_KNOWN
+from tui.modes.incidents.view import EMPTY_INCIDENT_VIEW
 from tui.modes.lab.panes import title
 
 
@@ -82,7 +82,7 @@ def test_all_tabs_are_labelled_from_120_columns(screen: str, tab: str, width: in
         rows = (
             title.rows(sample.healthy(), ui, width, 1)
             if MODES.current(ui).name == "lab"
-            else incident_title.rows(NOTHING_KNOWN, ui, width, 1)
+            else incident_title.rows(EMPTY_INCIDENT_VIEW, ui, width, 1)
         )
     (row,) = lines(rows)
     labelled = [

@@ -9,7 +9,7 @@ from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.reading import lines, whole
+from tests.tui.reading import joined_text, lines
 from tui.modes.lab.panes import why
 from tui.state import UiState
 
@@ -17,7 +17,7 @@ SECOND, MS = sample.SECOND, sample.MS
 
 
 def told(view: ClusterView, height: int = 60) -> str:
-    return whole(why.rows(view, UiState(), 100, height))
+    return joined_text(why.rows(view, UiState(), 100, height))
 
 
 def test_healthy_cluster_reports_no_problems() -> None:
@@ -99,7 +99,7 @@ def test_before_the_first_election() -> None:
 
 
 def test_stale_leaders_entry_lacks_a_quorum() -> None:
-    text = told(sample.mock_up())
+    text = told(sample.split_brain())
     assert "Why has n4 (term 7) not committed entry 1162 (and 4 more after it)?" in text
     assert "It needs 5 of 9 voters; only n4 and n9 have it." in text
     assert "n1, n2, n3, n5, n6 and 2 more: partitioned (#17)." in text
@@ -134,7 +134,7 @@ def test_minority_leaders_entry_is_pending_in_newest_term() -> None:
 
 
 def test_stale_leaders_are_listed() -> None:
-    text = told(sample.mock_up())
+    text = told(sample.split_brain())
     assert "n4 (term 7) reaches 2 voters including itself and needs 5." in text
 
 
@@ -211,11 +211,11 @@ def test_lagging_followers_are_named_with_cause() -> None:
 
 
 def test_uncommitted_entry_names_voters_that_lack_it() -> None:
-    assert why.left_behind(sample.mock_up()) not in why.blocks(sample.mock_up())
+    assert why.lagging_followers(sample.split_brain()) not in why.blocks(sample.split_brain())
 
 
 @pytest.mark.parametrize("height", range(4, 16))
 def test_short_pane_leaves_out_whole_answers(height: int) -> None:
-    *shown, note = lines(why.rows(sample.mock_up(), UiState(), 46, height))
+    *shown, note = lines(why.rows(sample.split_brain(), UiState(), 46, height))
     assert note.strip() == "… more"
     assert shown[-1].endswith((".", "?", "”"))

@@ -10,7 +10,7 @@ from tests.tui.running_app import dashboard
 from tui.modes.lab.screens.live import LiveScreen
 from tui.widgets.rows import RowPane
 
-FOUR_SIDES = views.build(views.Stage(leader=None, sides=(("n1", "n2"), ("n3",), ("n4",), ("n5",))))
+FOUR_SIDES = views.build(views.ClusterSpec(leader=None, sides=(("n1", "n2"), ("n3",), ("n4",), ("n5",))))
 
 
 @pytest.mark.parametrize(

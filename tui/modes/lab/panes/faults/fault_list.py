@@ -6,7 +6,7 @@ from cluster.commands import display_command
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, PastFault
-from tui.modes.lab.connectivity import left_us
+from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, clock, count, duration, fit, window_around, wrapped
@@ -35,7 +35,7 @@ INVITATION: Row = (
 )
 
 
-def chosen(view: ClusterView, ui: UiState) -> int:
+def selected_fault_id(view: ClusterView, ui: UiState) -> int:
     """Return the id of the selected fault, else of the newest active fault, else 0."""
     state = ui.of(LabState)
     if state.fault in view.faults:
@@ -48,7 +48,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     drawn: list[Row] = [_heading(view)]
     if not view.faults and not ui.observer:
         drawn.append(INVITATION)
-    picked = chosen(view, ui)
+    picked = selected_fault_id(view, ui)
     details = _details(view, picked, width) if picked and height >= 8 else []
     numbers = sorted(view.faults, reverse=True)
     past_least = min(3, len(view.past_faults)) if height >= 10 else 0
@@ -73,7 +73,7 @@ def _heading(view: ClusterView) -> Row:
 def _row(view: ClusterView, ui: UiState, fault: FaultBegan, picked: bool, width: int) -> Row:
     shape, plain, style = KINDS.get(fault.kind, ("!", "!", "warn"))
     right: list[Span] = []
-    left = left_us(view, fault)
+    left = remaining_us(view, fault)
     if fault.until_us and width >= 100:
         whole = max(1, round((fault.until_us - fault.at_us) * view.plan.pace))
         right.append((bar(left / whole, BAR_CELLS, ascii=ui.ascii) + " ", style))
@@ -112,7 +112,7 @@ def _details(view: ClusterView, number: int, width: int) -> list[Row]:
 def _how_it_ends(view: ClusterView, fault: FaultBegan) -> str:
     memory = " In-memory state is not restored." if fault.kind == "crash" else ""
     if fault.until_us:
-        return f"Expires in {duration(left_us(view, fault))}; press h to heal it now.{memory}"
+        return f"Expires in {duration(remaining_us(view, fault))}; press h to heal it now.{memory}"
     return f"Active until you heal it (h), undo it (u) or stop the lab.{memory}"
 
 

@@ -7,8 +7,8 @@ from collections.abc import Sequence
 from cluster.commands import display_command
 from cluster.telemetry.view import ClusterView, display_tag
 from tui.modes.lab.panes.events import KIND_STYLES
-from tui.modes.lab.panes.folding import Folded
-from tui.modes.lab.panes.log_lines import chosen, shown
+from tui.modes.lab.panes.folding import LineGroup
+from tui.modes.lab.panes.log_lines import filtered_lines, selected_index
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import clip, clock, count, fit, grouped, listed, width_of, wrapped
 
@@ -22,8 +22,8 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     heading = 1 if height >= 4 else 0
     room = height - len(answer)
     room -= heading
-    folds = shown(view, ui)
-    below, body = _rows_around(folds, chosen(folds, ui), view, ui, width, room) if folds else (0, [])
+    folds = filtered_lines(view, ui)
+    below, body = _rows_around(folds, selected_index(folds, ui), view, ui, width, room) if folds else (0, [])
     if not body:
         nothing = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
         body = [((f" {nothing}", "dim"),)]
@@ -32,7 +32,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _rows_around(
-    folds: Sequence[Folded], here: int, view: ClusterView, ui: UiState, width: int, room: int
+    folds: Sequence[LineGroup], here: int, view: ClusterView, ui: UiState, width: int, room: int
 ) -> tuple[int, list[Row]]:
     """Return the number of entries hidden below, and the rows centred on entry `here`."""
     zero = view.lab.at_us if view.lab is not None else 0
@@ -71,7 +71,7 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _entry(fold: Folded, zero: int, width: int) -> list[Row]:
+def _entry(fold: LineGroup, zero: int, width: int) -> list[Row]:
     style = KIND_STYLES.get(fold.kind, "dim")
     lead = f"{clock(fold.first_us, zero)} {fold.who or '–':<6} "
     edge = (" ", "")
@@ -89,7 +89,7 @@ def _entry(fold: Folded, zero: int, width: int) -> list[Row]:
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
 
 
-def _other_speakers(fold: Folded) -> str:
+def _other_speakers(fold: LineGroup) -> str:
     return f" (also {listed(fold.nodes[1:], NAMES_MAX)})" if len(fold.nodes) > 1 else ""
 
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from cluster.core.types import NodeId, node_number
 from cluster.telemetry.roster import observers
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import side_letter, split
+from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
@@ -118,7 +118,7 @@ def _heading(view: ClusterView, found: list[Opinions], width: int) -> list[Row]:
 
 def _truth(view: ClusterView, name: NodeId) -> str:
     node = view.nodes[name]
-    return f"{node.process}, side {side_letter(node.side)}" if split(view) else node.process
+    return f"{node.process}, side {side_letter(node.side)}" if is_partitioned(view) else node.process
 
 
 def _style(view: ClusterView, opinion: Opinions) -> str:

@@ -12,10 +12,10 @@ from functools import lru_cache
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import keeps_last_answer_per_node
+from cluster.telemetry.last_answer import memoize_last_per_node
 from cluster.telemetry.roster import STALE_OBSERVER_US
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import by_side, side_letter, split
+from tui.modes.lab.connectivity import by_side, is_partitioned, side_letter
 from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
@@ -47,7 +47,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     nodes = by_side(view, view.nodes)
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
-    label = max(len(node) for node in nodes) + (5 if split(view) else 3)
+    label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
     found = columns(view, nodes, max(4, width - label))
     head = heading(found, label) if height >= 5 else []
     seams = len(found.groups) - 1 if height >= 12 else 0
@@ -116,14 +116,14 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
     }
 
 
-@keeps_last_answer_per_node
+@memoize_last_per_node
 def _heartbeats(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int, int], ...]:
     """Return (generation, heartbeat, -report time) for each node. The negation makes `max` prefer earlier reports."""
     known = {belief.node: (belief.generation, belief.heartbeat, -state.at_us) for belief in state.beliefs}
     return tuple([known.get(node, _UNHEARD) for node in nodes])
 
 
-@keeps_last_answer_per_node
+@memoize_last_per_node
 def _versions(state: NodeState, nodes: tuple[NodeId, ...]) -> tuple[tuple[int, int], ...]:
     known = {belief.node: (belief.generation, belief.version) for belief in state.beliefs}
     return tuple([known.get(node, _UNHEARD[:2]) for node in nodes])
@@ -141,9 +141,9 @@ def _line(
     name = group[0] if len(group) == 1 else f"{group[0]}+"
     letter = side_letter(view.nodes[group[0]].side)
     spans: list[Span] = [("▸" if picked else " ", "cursor")]
-    if split(view):
+    if is_partitioned(view):
         spans.append((letter + " ", f"side.{letter.lower()}"))
-    spans.append((name.ljust(label - 1 - (2 if split(view) else 0)), "title" if picked else ""))
+    spans.append((name.ljust(label - 1 - (2 if is_partitioned(view) else 0)), "title" if picked else ""))
     cells: list[Span] = []
     for place, side in enumerate(nodes_by_column(found)):
         if place:

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.view import ClusterView, Rumour
-from tui.modes.lab.connectivity import by_side, side_letter, split
+from tui.modes.lab.connectivity import by_side, is_partitioned, side_letter
 from tui.modes.lab.panes.gossip.columns import SEAM, Columns, cell_text, columns, heading, merge_spans, nodes_by_column
 from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
 from tui.modes.lab.state import LabState
@@ -230,7 +230,7 @@ def _reasons_not_told(view: ClusterView, wave: Wave, missing: list[NodeId]) -> s
         node = view.nodes[name]
         if node.process in ("paused", "down"):
             reason = node.process
-        elif split(view) and origin is not None and node.side != origin.side:
+        elif is_partitioned(view) and origin is not None and node.side != origin.side:
             reason = f"partitioned, side {side_letter(node.side)}"
         else:
             reason = "still spreading"

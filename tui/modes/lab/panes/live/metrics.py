@@ -15,7 +15,7 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.events import LightChanged
 from cluster.telemetry.view import ClusterView, FaultView, Sample
 from cluster.telemetry.violation_text import describe_check
-from tui.modes.lab.connectivity import left_us
+from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.panes.pulse import phi_text
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
@@ -107,7 +107,7 @@ def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
 
 def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
     its = fault.fault
-    left = left_us(view, its)
+    left = remaining_us(view, its)
     number = f" #{its.id:<2} "
     text = display_command(its.text)
     ends = f"{duration(left)} left" if its.until_us else f"for {duration(view.now_us - its.at_us)}"

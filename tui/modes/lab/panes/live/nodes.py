@@ -11,10 +11,10 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.last_answer import keeps_last_answer_per_node
-from cluster.telemetry.quorum import present_leader, quorums, voters_of
+from cluster.telemetry.last_answer import memoize_last_per_node
+from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
-from tui.modes.lab.connectivity import by_side, left_us, side_letter, split
+from tui.modes.lab.connectivity import by_side, is_partitioned, remaining_us, side_letter
 from tui.modes.lab.panes.pulse import VERDICTS, phi_text, side_style
 from tui.modes.lab.panes.suspicion import NO_EVIDENCE, phi_tenths, reports
 from tui.modes.lab.state import LabState
@@ -143,11 +143,11 @@ def _body(
     states = states_of(view)
     suspicion = suspicions(view)
     top = max((_commit(node) for node in view.nodes.values()), default=0)
-    leader = present_leader(view)
+    leader = current_leader(view)
     threshold = 10 * (view.lab.threshold if view.lab else 8.0)
     faults = _faults_by_node(view)
     body: list[tuple[NodeId, Row]] = []
-    grouped = state.order == "side" and split(view)
+    grouped = state.order == "side" and is_partitioned(view)
     side = -1
     for name in shown:
         node = view.nodes[name]
@@ -156,7 +156,7 @@ def _body(
             body.append(("", _side_heading(view, ui, states, side, width)))
         here = name == state.cursor
         marked = name in state.marked
-        style = "cursor" if here else "marked" if marked else side_style(node.side) if split(view) else ""
+        style = "cursor" if here else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
         lag = None if leader is not None and leader.node == name else top - _commit(node)
         note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
         looks = _RowInputs(
@@ -167,7 +167,7 @@ def _body(
 
 
 def _side_heading(view: ClusterView, ui: UiState, states: dict[NodeId, str], side: int, width: int) -> Row:
-    quorum = quorums(view)[side]
+    quorum = quorum_statuses(view)[side]
     line = "─" if not ui.ascii else "-"
     letter = side_letter(side)
     count = f" {quorum.count}/{len(voters_of(view))} "
@@ -223,7 +223,7 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
     }
 
 
-@keeps_last_answer_per_node
+@memoize_last_per_node
 def _row(node: NodeView, looks: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
     pointer = (">" if looks.ascii else "▸") if looks.pointed else " "
     tick = ("+" if looks.ascii else "•") if looks.marked else " "
@@ -264,7 +264,7 @@ def _trouble_of_node(
         spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
     for view_of in faults[:2]:
         fault = view_of.fault
-        left = [(f"{duration(left_us(view, fault))} ", "warn")] if fault.until_us else []
+        left = [(f"{duration(remaining_us(view, fault))} ", "warn")] if fault.until_us else []
         label = SHORT.get(fault.kind, fault.kind)
         name = label.split()[-1] if ui.ascii else label
         spans += [(f"{name} ", "warn"), *left, (f"#{fault.id} ", "warn")]
@@ -281,9 +281,9 @@ def pending_step(view: ClusterView, node: NodeId) -> str:
         return ""
     group = view.group.membership
     stays = group.goal or group.voters
-    if node in stays and not group.votes(node):
+    if node in stays and not group.is_voter(node):
         return "catching up"
-    if group.votes(node) and node not in stays:
+    if group.is_voter(node) and node not in stays:
         return "leaving" if group.outgoing else "will leave"
     if not view.group.committed and node in group.learners:
         return "joining"
@@ -293,7 +293,7 @@ def pending_step(view: ClusterView, node: NodeId) -> str:
 def _faults_by_node(view: ClusterView) -> dict[NodeId, list[FaultView]]:
     by_node: dict[NodeId, list[FaultView]] = {}
     for fault in view.faults.values():
-        if fault.fault.kind == "cut" and split(view):
+        if fault.fault.kind == "cut" and is_partitioned(view):
             continue  # shown in the side's heading
         for target in fault.fault.targets:
             by_node.setdefault(target, []).append(fault)

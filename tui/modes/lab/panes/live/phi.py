@@ -13,7 +13,7 @@ from collections.abc import Sequence
 
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import keeps_last_answer_per_node
+from cluster.telemetry.last_answer import memoize_last_per_node
 from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, VerdictView
 from tui.modes.lab.connectivity import by_side, state_age_us
@@ -75,7 +75,7 @@ def matrix(view: ClusterView, order: list[NodeId], pool: int = 1) -> list[tuple[
     return grid
 
 
-@keeps_last_answer_per_node
+@memoize_last_per_node
 def _levels(state: NodeState, subjects: tuple[NodeId, ...], threshold: float, pool: int) -> tuple[int, ...]:
     levels = [NO_DATA if tenths < 0 else level(tenths, threshold) for tenths in phi_tenths(state, subjects)]
     levels[subjects.index(state.node)] = SELF

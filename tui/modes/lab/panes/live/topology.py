@@ -6,10 +6,10 @@ import math
 from collections.abc import Sequence
 
 from cluster.core.types import NodeId
-from cluster.telemetry.quorum import NO_QUORUM, cut_links, quorum_of, quorums, voters_of
+from cluster.telemetry.quorum import NO_QUORUM, blocked_links, quorum_size, quorum_statuses, voters_of
 from cluster.telemetry.sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
-from tui.modes.lab.connectivity import side_letter, split
+from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.pulse import VERDICTS, side_style
 from tui.modes.lab.state import LabState
 from tui.state import Row, UiState
@@ -93,7 +93,7 @@ def _links(
     """Draw a line from each leader to the running nodes it reaches: dots if healthy, tildes if degraded."""
     if len(view.nodes) > LINKS_MAX:
         return
-    cuts = cut_links(view)
+    cuts = blocked_links(view)
     spoilt = {(link.source, link.target) for link in view.plan.links if not link.cut}
     dot, rough = ("·", "~") if not ui.ascii else (".", "~")
     for leader, state in states.items():
@@ -138,15 +138,15 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     """Return a row with each side's letter, voter count and quorum status."""
     canvas = Canvas(width, 1)
     free = 0  # the first unused column
-    shown = [quorum for quorum, side in zip(quorums(view), view.sides or sides, strict=True) if side]
+    shown = [quorum for quorum, side in zip(quorum_statuses(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
         word = quorum.word
         style = VERDICTS[quorum.word]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
-        letter = f"{side_letter(number)} " if split(view) else ""
+        letter = f"{side_letter(number)} " if is_partitioned(view) else ""
         head = f"{letter}{quorum.count}/{len(voters_of(view))} "
-        why = f"needs {quorum_of(view)}" if word == NO_QUORUM else quorum.why
+        why = f"needs {quorum_size(view)}" if word == NO_QUORUM else quorum.why
         if len(shown) > 2 and len(head) + len(word) > right - left:  # the pulse line and the node table name the status
             canvas.put(left, 0, head if len(head) <= right - left + 1 else letter, style)
             free = right
@@ -165,12 +165,12 @@ def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     """Return the counts of messages dropped between sides, and the links that are blocked one way."""
     arrow, cross = (">", "X") if ui.ascii else ("→", "╳")
     notes: list[Row] = []
-    dropped = dropped_between_sides(view) if split(view) else {}
+    dropped = dropped_between_sides(view) if is_partitioned(view) else {}
     if dropped:
         words = [f"{side_letter(a)}{arrow}{side_letter(b)} {count}" for (a, b), count in sorted(dropped.items())[:4]]
         label = " dropped  "
         notes.append(((label, "dim"), (packed(words, width - len(label))[0], "warn")))
-    cuts = cut_links(view)
+    cuts = blocked_links(view)
     one_way = [(a, b) for a, b in cuts if (b, a) not in cuts]
     if one_way:
         words = [f"{a} {cross}{arrow} {b}" for a, b in one_way[:ONE_WAY_MAX]]

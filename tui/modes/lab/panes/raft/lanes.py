@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState, PeerProgress
-from cluster.telemetry.quorum import leader_of_side, present_leader, quorum_of, running, voters_of
+from cluster.telemetry.quorum import current_leader, is_running, leader_of_side, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView, NodeView
-from tui.modes.lab.connectivity import highest_term, side_letter, split, time_in_process_state
+from tui.modes.lab.connectivity import highest_term, is_partitioned, side_letter, time_in_process_state
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
@@ -64,7 +64,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: int) -> _Layout:
-    left = 2 + (2 if split(view) else 0) + max(len(v) for v in voters) + 3
+    left = 2 + (2 if is_partitioned(view) else 0) + max(len(v) for v in voters) + 3
     columns = tuple((name, cells) for name, cells, least in COLUMNS if width >= least)
     cells = max(1, width - left - (2 if columns else 0) - sum(cells for _, cells in columns))
     states = [view.nodes[v].state for v in voters]
@@ -72,7 +72,7 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
     last = max(newest - ui.scroll, min(newest, cells - 1))
     needed = last + 2 - cells  # one cell more for the commit mark
     first = 1 if needed <= 1 else -(-(needed - 1) // STEP) * STEP + 1
-    return _Layout(left, cells, first, columns, states_of(view), present_leader(view), _progress(view, voters))
+    return _Layout(left, cells, first, columns, states_of(view), current_leader(view), _progress(view, voters))
 
 
 def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
@@ -140,8 +140,8 @@ def _line(view: ClusterView, ui: UiState, line: NodeId | int, frame: _Layout) ->
 def _cut_line(view: ClusterView, side: int, frame: _Layout) -> list[Span]:
     """Draw the separator above a side, with its quorum status."""
     here = [v for v in voters_of(view) if view.nodes[v].side == side]
-    alive = [v for v in here if running(view.nodes[v])]
-    verdict = "has a quorum" if len(alive) >= quorum_of(view) else f"needs {quorum_of(view)}"
+    alive = [v for v in here if is_running(view.nodes[v])]
+    verdict = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
     text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {verdict} "
     line = f"  ┄┄ {text}".ljust(frame.left + frame.cells, "┄")
     return [(line[: frame.left + frame.cells], "warn"), *([("│", "axis")] if frame.columns else [])]
@@ -193,7 +193,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView, frame: _Layout) -> lis
     picked = node.node == lab_state.cursor
     marked = node.node in lab_state.marked
     spans: list[Span] = [(("▸" if picked else "•" if marked else " ") + " ", "cursor" if picked else "marked")]
-    if split(view):
+    if is_partitioned(view):
         letter = side_letter(node.side)
         spans.append((f"{letter} ", f"side.{letter.lower()}"))
     spans.append((f"{node.node} ".ljust(frame.left - width_of(spans) - 2), "title" if picked else ""))
@@ -235,7 +235,7 @@ def _timer(view: ClusterView, node: NodeView, state: NodeState | None) -> Span:
 
 def _legend(view: ClusterView, width: int, *, ascii: bool) -> list[list[Span]]:
     """Return the legend, with the number of observers if there is room."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     term = leader.term if leader is not None else max(1, highest_term(view))
     roomy = width >= 100
     spans: list[Span] = [

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from cluster.core.types import node_number
 from cluster.telemetry.events import NodeState, PeerProgress
-from cluster.telemetry.quorum import present_leader, quorum_of, voters_of
+from cluster.telemetry.quorum import current_leader, quorum_size, voters_of
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import faulty_links, has_quorum_contact
-from tui.modes.lab.panes.causes import why_silent
+from tui.modes.lab.panes.causes import lag_cause
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.node_glyphs import shape, states_of
@@ -27,7 +27,7 @@ LAG_SCALE_LEAST = 20
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the current leader's table, then those of stale leaders if they fit."""
-    leader = present_leader(view)
+    leader = current_leader(view)
     if leader is None:
         return fit([[("No leader, so no replication.", "warn")]], width, height, ascii=ui.ascii)
     drawn = _table(view, ui, leader, width, height)
@@ -66,7 +66,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
         if cells >= 6:
             lag = _lag(leader, peer) or 0
             spans.append((" " + bar(lag / scale, cells, ascii=ui.ascii), "warn" if lag > 0 else "dim"))
-        spans.append((" " + why_silent(view, links, leader, peer), "dim"))
+        spans.append((" " + lag_cause(view, links, leader, peer), "dim"))
         lines.append(spans)
     return lines
 
@@ -74,7 +74,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
 def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     holding = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
     voters = len(voters_of(view))
-    quorum = quorum_of(view)
+    quorum = quorum_size(view)
     heard = has_quorum_contact(view, leader)
     held = f" · commit {leader.commit} on {count(holding, 'node')}"
     group = f" is the leader in term {leader.term}: {count(voters, 'voter')}, quorum {quorum}"

@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from cluster.core.types import Micros
-from cluster.telemetry.quorum import running
+from cluster.telemetry.quorum import is_running
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 from tui.modes.lab.connectivity import highest_term
 from tui.state import Row, Span, UiState
@@ -19,7 +19,7 @@ from tui.widgets.log_cells import term_style
 WINDOW_LEAST_US = 30 * SECOND_US
 WINDOW_MOST_US = 600 * SECOND_US
 # The timeline reaches back far enough to show this many leader terms.
-REIGNS_SHOWN = 6
+TERMS_SHOWN = 6
 
 
 class Gap(NamedTuple):
@@ -69,7 +69,7 @@ def _time_shown(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero = view.lab.at_us if view.lab is not None else 0
     lived = view.now_us - zero
-    since = view.now_us - view.reigns[-min(REIGNS_SHOWN, len(view.reigns))].began_us if view.reigns else lived
+    since = view.now_us - view.reigns[-min(TERMS_SHOWN, len(view.reigns))].began_us if view.reigns else lived
     wanted = min(WINDOW_MOST_US, max(WINDOW_LEAST_US, since + 2 * SECOND_US))
     stepped = -(-wanted // (10 * SECOND_US)) * 10 * SECOND_US
     return max(SECOND_US, min(stepped, lived))
@@ -110,7 +110,7 @@ def _paint_term(view: ClusterView, reign: LeaderTerm, paint: list[Span], start: 
     node = view.nodes.get(reign.node)
     for cell in range(start, stop):
         paint[cell] = ("=" if ascii else "━", style)
-    if not reign.ended_us and node is not None and not running(node):
+    if not reign.ended_us and node is not None and not is_running(node):
         # The node still has the leader role, but its process is not running.
         share = max(
             1, min(stop - start, (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - reign.began_us))
@@ -185,7 +185,7 @@ def _term_row(view: ClusterView, reign: LeaderTerm, gaps: list[Gap]) -> list[Spa
         (f" was leader for {lasted}" if reign.ended_us else f" leader for {lasted}", ""),
     ]
     node = view.nodes.get(reign.node)
-    if not reign.ended_us and node is not None and not running(node):
+    if not reign.ended_us and node is not None and not is_running(node):
         spans.append((f", {node.process} for {duration(view.now_us - node.since_us)}", "paused"))
     if before is not None:
         took = duration(before.ended_us - before.began_us)

@@ -6,7 +6,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.modes.lab.panes.test_log_lines import chosen
-from tests.tui.reading import lines, style_of, whole
+from tests.tui.reading import joined_text, lines, style_of
 from tui.modes.lab.copy_text import text_of_lab_row
 from tui.modes.lab.panes import log_lines
 from tui.modes.lab.panes.faults import journal
@@ -15,41 +15,43 @@ from tui.widgets.drawing.spans import grouped
 
 
 def test_the_newest_line_is_at_the_bottom() -> None:
-    text = lines(journal.rows(sample.mock_up(), UiState(), 118, 12))
+    text = lines(journal.rows(sample.split_brain(), UiState(), 118, 12))
     assert text[0] == " 26 events, similar events grouped"
     assert text[-1] == " 02:41.0 n12    DOWN    SIGKILL (crash #19)"
     assert len(text) == 12
 
 
 def test_long_lines_are_wrapped_not_cut() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     longest = max((line.text for line in view.log if line.kind == "VOTE"), key=len)
     assert len(longest) > 60
-    assert longest in whole(journal.rows(view, UiState(), 60, 30))
+    assert longest in joined_text(journal.rows(view, UiState(), 60, 30))
 
 
 def test_top_entry_keeps_its_first_row() -> None:
     for height in range(5, 30):
-        uppermost = lines(journal.rows(sample.mock_up(), UiState(), 60, height))[1]
+        uppermost = lines(journal.rows(sample.split_brain(), UiState(), 60, height))[1]
         assert uppermost[1].isdigit(), f"{height} rows begin with {uppermost!r}"
 
 
 def test_all_words_of_the_filter_must_occur_in_any_order_and_case() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     text = lines(journal.rows(view, UiState(filter="VOTE n7"), 118, 12))
     assert text[0] == " 26 events · filter “VOTE n7”"
     assert [line.split()[1:3] for line in text[1:]] == [["n7", "VOTE"]]
-    assert "No events match “no such thing”." in whole(journal.rows(view, UiState(filter="no such thing"), 118, 12))
+    assert "No events match “no such thing”." in joined_text(
+        journal.rows(view, UiState(filter="no such thing"), 118, 12)
+    )
     assert len(journal.rows(view, UiState(filter="#18"), 118, 12)) == 3  # heading, the fault, the pause it caused
 
 
 def test_selected_entry_is_centred_and_newer_entries_are_counted() -> None:
-    view = sample.mock_up()
-    for back in range(1, len(log_lines.shown(view, UiState())) + 1):
+    view = sample.split_brain()
+    for back in range(1, len(log_lines.filtered_lines(view, UiState())) + 1):
         ui = chosen(view, -back)
         for width, height in ((60, 6), (118, 12)):
             rows = journal.rows(view, ui, width, height)
-            marked = whole([row for row in rows if any(style.endswith("cursor") for _, style in row)])
+            marked = joined_text([row for row in rows if any(style.endswith("cursor") for _, style in row)])
             clock, _, kind, *_ = text_of_lab_row("journal", view, ui).split()
             assert marked.startswith(f"▸{clock[:-1]}"), "it has no hundredths"
             assert kind in marked
@@ -76,9 +78,11 @@ def test_on_a_small_terminal_the_heading_is_shorter_not_cut() -> None:
 
 
 def test_last_command_and_response_are_shown() -> None:
-    rows = journal.rows(sample.mended(), UiState(), 80, 12)
+    rows = journal.rows(sample.healed_faults(), UiState(), 80, 12)
     assert lines(rows)[-1] == " : heal 2 → crash n1 is over"
-    refused = fold(sample.mended(), sample.e.CommandDone(sample.ZERO, "ann", 8, "crash n9", False, "there is no n9"))
+    refused = fold(
+        sample.healed_faults(), sample.e.CommandDone(sample.ZERO, "ann", 8, "crash n9", False, "there is no n9")
+    )
     rows = journal.rows(refused, UiState(), 80, 12)
     assert lines(rows)[-1] == " : crash n9 → there is no n9"
     assert style_of(rows, "there is no n9") == "bad"
@@ -96,6 +100,6 @@ def test_grouped_entry_shows_nodes_count_and_duration() -> None:
 
 
 def test_kinds_have_styles() -> None:
-    rows = journal.rows(sample.mock_up(), UiState(), 118, 12)
+    rows = journal.rows(sample.split_brain(), UiState(), 118, 12)
     assert style_of(rows, "LEADER") == "leader"
     assert style_of(rows, "DOWN") == "dead"

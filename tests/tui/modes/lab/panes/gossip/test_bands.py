@@ -9,14 +9,14 @@ from tui.state import UiState
 
 
 def test_bands_are_sorted_by_size() -> None:
-    first, second = bands.bands(sample.mock_up())
+    first, second = bands.bands(sample.split_brain())
     assert first.members == sample.SIDE_A
     assert second.members == ("n4", "n9", "n10")
     assert second.live == ("n4", "n9", "n10", "n11", "n12")
 
 
 def test_the_strip_shows_letters_and_shapes_in_column() -> None:
-    rows = bands.rows(sample.mock_up(), UiState(), 80, 10)
+    rows = bands.rows(sample.split_brain(), UiState(), 80, 10)
     assert lines(rows)[0] == "10 nodes report 2 different live sets"
     assert line_with(rows, "view").split() == ["view", *"aaaaaaa", "│", *"bbb", "‖", "✖"]
     assert "n4, n9 and n10 see 5 of 12 alive; missing n1, n2, n3, n5, n6 and 2 more" in line_with(rows, "b n4")

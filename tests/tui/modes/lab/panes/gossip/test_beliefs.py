@@ -6,7 +6,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.roster import observers
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import lines, style_of, whole
+from tests.tui.reading import joined_text, lines, style_of
 from tui.modes.lab.panes.gossip import beliefs
 from tui.state import UiState
 
@@ -20,8 +20,8 @@ def test_converged_cluster_takes_one_line() -> None:
 
 
 def test_partition_shows_two_membership_views() -> None:
-    rows = beliefs.rows(sample.mock_up(), ui_state(cursor="n4"), 120, 20)
-    text = whole(rows)
+    rows = beliefs.rows(sample.split_brain(), ui_state(cursor="n4"), 120, 20)
+    text = joined_text(rows)
     assert text.startswith("2 membership views across 10 running nodes, 12 nodes disputed")
     assert "n1, n2, n3, n5, n6, n7 and n8 (up, side A): suspected by n4, n9 and n10, seen alive by the others" in text
     assert "n4, n9 and n10 (up, side B): suspected by n1, n2, n3, n5, n6, n7 and n8, seen alive by the others" in text
@@ -41,7 +41,7 @@ def test_suspected_node_is_shown_with_actual_state() -> None:
         assert state is not None
         events.append(sample.replace(state, beliefs=sample.beliefs(node, sample.names(5), ["n5"])))
     rows = beliefs.rows(fold_all(view, events), UiState(), 80, 10)
-    assert "✖ n5 (down): suspected by all 4 reporting nodes" in whole(rows)
+    assert "✖ n5 (down): suspected by all 4 reporting nodes" in joined_text(rows)
     assert style_of(rows, "n5 (down)") == "warn"
 
 
@@ -51,7 +51,7 @@ def test_incorrect_beliefs_are_styled_bad() -> None:
     assert state is not None
     suspicious = fold(view, sample.replace(state, beliefs=sample.beliefs("n1", sample.names(5), ["n2"])))
     rows = beliefs.rows(suspicious, UiState(), 100, 10)
-    assert "n2 (up): suspected by n1, seen alive by n3, n4 and n5" in whole(rows)
+    assert "n2 (up): suspected by n1, seen alive by n3, n4 and n5" in joined_text(rows)
     assert style_of(rows, "n2 (up)") == "bad"
     dead = fold(suspicious, sample.e.ProcessChanged(view.now_us, "n2", "down", 1, 1, "SIGKILL"))
     assert style_of(beliefs.rows(dead, UiState(), 100, 10), "n2 (down)") == "bad"
@@ -62,11 +62,11 @@ def test_node_without_evidence_is_unknown() -> None:
     state = view.nodes["n1"].state
     assert state is not None
     unsure = tuple(sample.replace(b, phi_tenths=-1) if b.node == "n4" else b for b in state.beliefs)
-    text = whole(beliefs.rows(fold(view, sample.replace(state, beliefs=unsure)), UiState(), 100, 10))
+    text = joined_text(beliefs.rows(fold(view, sample.replace(state, beliefs=unsure)), UiState(), 100, 10))
     assert text.startswith("No suspicions, but the 5 running nodes have not all discovered each other yet")
     assert "n4 (up): unknown to n1, seen alive by n2, n3 and n5" in text
 
 
 def test_reports_of_stopped_nodes_are_ignored() -> None:
     assert observers(sample.no_leader()) == ["n1", "n2"]
-    assert whole(beliefs.rows(sample.fresh(), UiState(), 80, 5)).startswith("No node is reporting")
+    assert joined_text(beliefs.rows(sample.fresh(), UiState(), 80, 5)).startswith("No node is reporting")

@@ -34,7 +34,7 @@ def test_headings_are_as_wide_as_their_columns_and_read_downwards() -> None:
     assert len(tens[1][0]) == len(units[1][0]) == found.width
     place = units[1][0].index("│")
     assert tens[1][0][place + 1] + units[1][0][place + 1] == "31"
-    wide = heading(columns(sample.mock_up(), by_side(sample.mock_up(), sample.mock_up().nodes), 70), 0)
+    wide = heading(columns(sample.split_brain(), by_side(sample.split_brain(), sample.split_brain().nodes), 70), 0)
     assert wide[0][1][0].split("│")[1].split() == ["n4", "n9", "n10", "n11", "n12"]
 
 

@@ -9,7 +9,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines, style_of, whole
+from tests.tui.reading import joined_text, line_with, lines, style_of
 from tui.modes.lab.panes.gossip import lag
 from tui.state import UiState
 
@@ -78,22 +78,22 @@ def test_silent_observer_has_no_data() -> None:
 
 
 def test_the_furthest_behind_is_named() -> None:
-    text = whole(lag.rows(sample.fifty(split=True), UiState(), 120, 40))
+    text = joined_text(lag.rows(sample.fifty(split=True), UiState(), 120, 40))
     assert "n1's view of n31 is 50 heartbeats old (5.0 s)." in text
-    assert "All nodes are up to date" in whole(lag.rows(sample.healthy(), UiState(), 120, 40))
+    assert "All nodes are up to date" in joined_text(lag.rows(sample.healthy(), UiState(), 120, 40))
 
 
 def test_pooled_cell_shows_worst_lag() -> None:
     view = with_beliefs(sample.fifty(), "n7", n33={"heartbeat": 1_500})
     rows = lag.rows(view, UiState(), 40, 14)
-    assert "worst of" in whole(rows)
+    assert "worst of" in joined_text(rows)
     assert sum(line.count("+") - line.split()[0].count("+") for line in lines(rows)[2:-2]) == 1
 
 
 @pytest.mark.parametrize("height", range(8, 40))
 def test_legend_uses_all_free_rows(height: int) -> None:
     rows = lag.rows(sample.fifty(), UiState(), 38, height)
-    assert sum(1 for line in lines(rows) if line.strip()) == height or "no report" in whole(rows)
+    assert sum(1 for line in lines(rows) if line.strip()) == height or "no report" in joined_text(rows)
 
 
 def test_unknown_belief_does_not_affect_other_nodes() -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines, whole
+from tests.tui.reading import joined_text, line_with, lines
 from tui.modes.lab.panes.gossip import wave
 from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
 from tui.state import UiState
@@ -45,11 +45,11 @@ def test_unreachable_nodes_are_shown_with_reason() -> None:
     rows = wave.rows(sample.stopped_wave(), UiState(), 118, 16)
     last = line_with(rows, "   5 ")
     assert (last.count("╳"), last.count("‖"), last.count("✖")) == (3, 1, 1)
-    assert "n4, n9 and n10 (partitioned, side B); n11 (paused); n12 (down)." in whole(rows)
+    assert "n4, n9 and n10 (partitioned, side B); n11 (paused); n12 (down)." in joined_text(rows)
 
 
 def test_a_finished_wave_is_measured_against_the_model() -> None:
-    text = whole(wave.rows(sample.full_wave(), UiState(), 118, 16))
+    text = joined_text(wave.rows(sample.full_wave(), UiState(), 118, 16))
     assert "all 50 nodes in 3 rounds (264 ms); expected 3 rounds. Push-only gossip would need at least 3." in text
 
 
@@ -77,13 +77,13 @@ def test_idle_rounds_are_omitted_in_short_pane() -> None:
 
 def test_rumors_are_selected_newest_first() -> None:
     view = sample.spread(sample.spread(sample.healthy(), {}, text="older"), {}, origin="n1", text="newer")
-    assert "“newer” from n1" in whole(wave.rows(view, UiState(), 80, 12))
-    assert "“older” from n3" in whole(wave.rows(view, ui_state(rumour=1), 80, 12))
-    assert "2 of 2" in whole(wave.rows(view, ui_state(rumour=9), 80, 12))
+    assert "“newer” from n1" in joined_text(wave.rows(view, UiState(), 80, 12))
+    assert "“older” from n3" in joined_text(wave.rows(view, ui_state(rumour=1), 80, 12))
+    assert "2 of 2" in joined_text(wave.rows(view, ui_state(rumour=9), 80, 12))
 
 
 def test_without_a_rumour_it_says_how_to_start_one() -> None:
-    text = whole(wave.rows(sample.healthy(), UiState(), 120, 12))
+    text = joined_text(wave.rows(sample.healthy(), UiState(), 120, 12))
     assert text.startswith("No rumor yet: press n to start one.")
     assert "Every 100 ms each node gossips with 3 peers" in text
-    assert whole(wave.rows(sample.healthy(50), UiState(), 78, 12)).endswith("all 50 nodes in about 3 rounds.")
+    assert joined_text(wave.rows(sample.healthy(50), UiState(), 78, 12)).endswith("all 50 nodes in about 3 rounds.")

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
-from tests.tui.reading import lines, whole
-from tests.tui.sample_views import NOW, healthy, mock_up
+from tests.tui.reading import joined_text, lines
+from tests.tui.sample_views import NOW, healthy, split_brain
 from tui.modes.lab.panes import pulse
 from tui.modes.lab.panes.live import metrics
 from tui.state import UiState
@@ -17,7 +17,7 @@ from tui.state import UiState
 
 @pytest.mark.parametrize("width", range(31, 60))
 def test_passing_checks_use_whole_words(width: int) -> None:
-    assert whole(metrics.rows(healthy(), UiState(), width, 12)).endswith(
+    assert joined_text(metrics.rows(healthy(), UiState(), width, 12)).endswith(
         "10/10 checks pass: 8 invariants, linearizable, no lost writes"
     )
 
@@ -27,14 +27,14 @@ def test_passing_checks_use_whole_words(width: int) -> None:
 def test_check_count_agrees_with_the_pulse_line(width: int, height: int) -> None:
     view = _judged()
     total = f"{len(view.lights)}/{len(view.lights)} checks"
-    assert total in whole(pulse.rows(view, UiState(), 120, 1))
-    _, found, breakdown = whole(metrics.rows(view, UiState(), width, height)).partition(total)
+    assert total in joined_text(pulse.rows(view, UiState(), 120, 1))
+    _, found, breakdown = joined_text(metrics.rows(view, UiState(), width, height)).partition(total)
     assert found
     assert breakdown in (" pass", f" pass: {len(view.lights) - 2} invariants, linearizable, 1541 writes kept")
 
 
 def test_passing_count_excludes_violated_checks() -> None:
-    assert "8/10 checks pass: 7 invariants, 1541 writes kept" in whole(
+    assert "8/10 checks pass: 7 invariants, 1541 writes kept" in joined_text(
         metrics.rows(_judged("linearizable", "vote once"), UiState(), 78, 20)
     )
 
@@ -77,8 +77,8 @@ def test_passing_checks_are_not_truncated(width: int) -> None:
 
 
 def test_fault_duration_is_dropped_before_the_command_is_truncated() -> None:
-    view = mock_up()
+    view = split_brain()
     held = view.faults[17]
     held = replace(held, fault=replace(held.fault, text="partition n1,n2 | n3,n4,n5 for 45s"))
-    text = whole(metrics.rows(replace(view, faults={17: held}), UiState(), 38, 10))
+    text = joined_text(metrics.rows(replace(view, faults={17: held}), UiState(), 38, 10))
     assert "partition n1,n2 | n3,n4,n5 41.0 s" in text

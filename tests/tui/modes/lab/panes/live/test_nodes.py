@@ -54,7 +54,7 @@ def test_duration_is_omitted_rather_than_truncated(width: int, said: str) -> Non
 
 @pytest.mark.parametrize("ascii", [False, True])
 def test_roles_are_spelled_out_in_a_small_cluster(ascii: bool) -> None:
-    view = views.build(views.Stage(count=6, roles={"n1": "candidate"}, paused=("n4",), dead=("n5",)))
+    view = views.build(views.ClusterSpec(count=6, roles={"n1": "candidate"}, paused=("n4",), dead=("n5",)))
     heading, *table = lines(rows(view, ui_state(cursor="", ascii=ascii), 48, 8))
     assert heading.split() == ["node", "role", "term", "commit", "fault"]
     assert [line.split()[2] for line in table] == ["candidate", "follower", "leader", "paused", "down", "observer"]

@@ -66,7 +66,7 @@ def test_leaders_log_has_no_conflict_with_itself_or_older_leader() -> None:
 
 
 def test_side_separator_shows_quorum_status() -> None:
-    rows = lanes.rows(sample.mock_up(), UiState(), 118, 20)
+    rows = lanes.rows(sample.split_brain(), UiState(), 118, 20)
     text = lines(rows)
     seam = next(place for place, line in enumerate(text) if "B: 2 of 9 voters running, needs 5" in line)
     assert all(line[2] == "A" for line in text[2:seam])
@@ -78,7 +78,7 @@ def test_side_separator_shows_quorum_status() -> None:
 
 
 def test_columns_are_indexes() -> None:
-    rows = lines(lanes.rows(sample.mock_up(), UiState(), 118, 20))
+    rows = lines(lanes.rows(sample.split_brain(), UiState(), 118, 20))
     column = rows[0].index("1160") + 3  # the last digit stands over its entry
     assert rows[1][column] == "╷"
     leader = next(line for line in rows if " n3 " in line)
@@ -105,7 +105,7 @@ def test_scrolling_goes_back_in_the_log() -> None:
 
 def test_lanes_follow_sort_order() -> None:
     def named(order: str) -> list[str]:
-        rows = lines(lanes.rows(sample.mock_up(), ui_state(order=order), 118, 20))
+        rows = lines(lanes.rows(sample.split_brain(), ui_state(order=order), 118, 20))
         return [
             line[4:7].strip() for line in rows if line[2:3] in "AB" and "┃" in line[:90] and "entry from" not in line
         ]
@@ -132,7 +132,7 @@ def test_stopped_processes_show_duration() -> None:
 
 
 def test_lane_before_window_shows_tail_and_conflicts() -> None:
-    view = sample.mock_up()
+    view = sample.split_brain()
     state = view.nodes["n3"].state
     assert state is not None
     grown = fold(view, sample.replace(state, last_index=1_500, commit=1_500))

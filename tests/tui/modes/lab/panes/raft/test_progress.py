@@ -8,13 +8,13 @@ from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines, style_of, whole
+from tests.tui.reading import joined_text, line_with, lines, style_of
 from tui.modes.lab.panes.raft import progress
 from tui.state import UiState
 
 
 def test_lag_is_counted_from_the_leaders_last_entry() -> None:
-    rows = progress.rows(sample.mock_up(), ui_state(cursor="n7"), 118, 20)
+    rows = progress.rows(sample.split_brain(), ui_state(cursor="n7"), 118, 20)
     line = line_with(rows, "▸n7")
     assert line.split()[2:5] == ["1198", "1199", "8"]
     assert "✓" not in line
@@ -31,14 +31,14 @@ def test_unknown_match_index_is_not_lag() -> None:
 
 
 def test_the_worst_lag_has_the_longest_bar() -> None:
-    rows = progress.rows(sample.mock_up(), UiState(), 118, 12)
+    rows = progress.rows(sample.split_brain(), UiState(), 118, 12)
     cells = {node: line_with(rows, f"{node} ").count("█") for node in ("n4", "n7", "n5")}
     assert cells["n4"] == progress.BAR_CELLS_MAX
     assert cells["n4"] > cells["n7"] > cells["n5"]
 
 
 def test_stale_leaders_table_is_below_and_warns() -> None:
-    text = lines(progress.rows(sample.mock_up(), UiState(), 118, 24))
+    text = lines(progress.rows(sample.split_brain(), UiState(), 118, 24))
     assert text[0].startswith("n3 is the leader in term 8: 9 voters, quorum 5")
     below = next(line for line in text if line.startswith("n4 is the leader in term 7"))
     assert "cannot commit" in below
@@ -83,4 +83,4 @@ def test_old_ack_is_styled_bad() -> None:
 
 
 def test_no_replication_without_leader() -> None:
-    assert whole(progress.rows(sample.no_leader(), UiState(), 80, 9)) == "No leader, so no replication."
+    assert joined_text(progress.rows(sample.no_leader(), UiState(), 80, 9)) == "No leader, so no replication."

@@ -16,7 +16,7 @@ def reigned(*spans: tuple[str, int, int]) -> ClusterView:
     """Build a one-minute view from terms given as (node, start ms, end ms). An end of 0 means ongoing."""
     events: list[sample.e.Event] = [sample.lab(5, 5), *sample.up(5)]
     for term, (node, began, ended) in enumerate(spans, 1):
-        events.append(sample.reigned(ZERO + began * MS, node, term))
+        events.append(sample.became_leader(ZERO + began * MS, node, term))
         if ended:
             events.append(sample.e.RoleTaken(node, ZERO + ended * MS, "follower", term, None, "higher term"))
     return fold_all(EMPTY, [*events, sample.e.Heartbeat(ZERO + 60 * SECOND, 1)])
