@@ -9,13 +9,13 @@ from collections.abc import Sequence
 
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation
-from cluster.check.register_judge import RegisterChecker
+from cluster.check.register_checker import RegisterChecker
 from cluster.check.violation import VIOLATED
 from cluster.commands.command import BaseCommand
 from cluster.commands.roster import Pair, Roster
-from cluster.core.raft.changes import change_rejection_reason
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.ready import ChangeMembership
+from cluster.core.raft.reconfiguration import change_rejection_reason
 from cluster.core.types import NodeId
 
 

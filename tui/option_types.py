@@ -13,8 +13,8 @@ from typing import Any
 
 import click
 
+from cluster.commands.normalization import match_name
 from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, read_ops_rate, read_range
-from cluster.commands.spelling import match_name
 from cluster.core.types import SECOND, Micros
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
 

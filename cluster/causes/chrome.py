@@ -17,9 +17,9 @@ from typing import Any, Final
 
 import msgspec
 
+from cluster.causes.descriptions import describe_loss, describe_turn, format_seconds
 from cluster.causes.export import Export
-from cluster.causes.sentences import describe_loss, describe_turn, format_seconds
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.commands import display_command
 from cluster.core.types import Micros, NodeId, node_number, sorted_by_number
 from cluster.telemetry.check_names import display_check

@@ -21,7 +21,7 @@ from cluster.causes.entries import (
 )
 from cluster.causes.observations import claim_of_turn, gap_claim, summarize
 from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
-from cluster.causes.story import RunTrace, TracedMessage
+from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse, InstallSnapshot
 from cluster.core.raft.ready import SnapshotInstalled

@@ -15,8 +15,8 @@ from itertools import takewhile
 
 import msgspec
 
-from cluster.causes.sentences import entries_carried
-from cluster.causes.story import RunTrace
+from cluster.causes.descriptions import entries_carried
+from cluster.causes.trace import RunTrace
 from cluster.core.raft.messages import AppendEntriesResponse, RequestVoteResponse
 from cluster.core.types import MS, Micros, NodeId
 from cluster.telemetry.events import LightChanged, ProcessChanged

@@ -10,7 +10,7 @@ import msgspec
 
 from cluster.causes.claims import EntrySource, Quorum, VoterSet
 from cluster.causes.log_replay import EMPTY_LOG, LogState
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.quorum import majority
 from cluster.core.raft.ready import MembershipChanged

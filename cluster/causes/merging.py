@@ -25,7 +25,6 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import AppendEntries, RaftMessage
 from cluster.core.raft.ready import MembershipChanged, Tick
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.changes import FieldTracker
 from cluster.telemetry.events import (
     CommandDone,
     Event,
@@ -37,6 +36,7 @@ from cluster.telemetry.events import (
     ProcessChanged,
     TelemetryLost,
 )
+from cluster.telemetry.field_changes import FieldTracker
 from cluster.telemetry.turn_reports import LossReport, TurnReport, decode_turn_reports
 from cluster.telemetry.turns import (
     FIELDS,

@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Final
 
+from cluster.causes.descriptions import describe_effects, describe_happening, describe_loss, message_content
 from cluster.causes.export import Export
-from cluster.causes.sentences import describe_effects, describe_happening, describe_loss, message_content
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import GOSSIP, HEARTBEAT, HEARTBEAT_RESPONSE, ExternalEvent, SentMessage, Turn

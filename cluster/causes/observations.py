@@ -17,7 +17,7 @@ from cluster.causes.claims import (
     Operation,
     TraceIncomplete,
 )
-from cluster.causes.story import Gap, RunTrace
+from cluster.causes.trace import Gap, RunTrace
 from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.kv.ops import Cas, Delete, Get, InSession, Put

@@ -12,10 +12,10 @@ from typing import Final
 import msgspec
 
 from cluster.causes.claims import MessageLost
+from cluster.causes.descriptions import describe_happening, describe_turn
 from cluster.causes.observations import operation_of, requests_of, responsible_fault, summarize
 from cluster.causes.rendering import render
-from cluster.causes.sentences import describe_happening, describe_turn
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.kv.ops import Cas, Get, Put
 from cluster.core.raft.ready import VoteDecided
 from cluster.core.types import NodeId

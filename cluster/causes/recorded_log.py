@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
+from cluster.causes.descriptions import describe_entry
 from cluster.causes.observations import gap_claim
 from cluster.causes.rendering import render
-from cluster.causes.sentences import describe_entry
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.effects import FromPeer
 from cluster.core.raft.messages import AppendEntries, Entry
 from cluster.core.types import NodeId

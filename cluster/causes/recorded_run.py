@@ -13,11 +13,11 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.broken_laws import CitedObservation
 from cluster.causes.entries import first_step_with_entry
 from cluster.causes.merging import TraceMerger, WireMessage
 from cluster.causes.patterns import Hit, Pattern, find_hits
-from cluster.causes.story import RunTrace, TracedMessage
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.violations import CitedObservation
 from cluster.core.types import Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import Event, LabOpened, LightChanged, NodeEnlisted
 from cluster.telemetry.turns import SentMessage

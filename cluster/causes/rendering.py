@@ -9,7 +9,7 @@ from typing import Any, Final
 from cluster.causes import claims
 from cluster.causes.claims import Claim, EntrySource, MessageSummary, Obstacle, Rejection, Removal
 from cluster.commands import display_command
-from cluster.commands.mistakes import INJECTED_BUGS
+from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.core.raft.descriptions import describe_role_change, describe_vote
 from cluster.core.raft.reasons import VoteReason
 from cluster.core.types import MS, NodeId

@@ -12,9 +12,9 @@ import json
 from collections.abc import Iterator
 from typing import Final
 
+from cluster.causes.descriptions import describe_loss, describe_turn
 from cluster.causes.export import Export
-from cluster.causes.sentences import describe_loss, describe_turn
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId, sorted_by_number
 from cluster.telemetry.turns import GOSSIP, SentMessage, Turn
 from cluster.text.escaping import escape_identifier, escape_line

@@ -13,7 +13,7 @@ import msgspec
 from cluster.causes import claims
 from cluster.causes.claims import Claim, Losses
 from cluster.causes.observations import claim_of_happening, claim_of_turn, effects_of, gap_claim, group_losses
-from cluster.causes.story import Gap, RunTrace, TracedMessage
+from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
 from cluster.telemetry.turns import GOSSIP, LostMessage, Turn

@@ -23,7 +23,7 @@ from cluster.causes.observations import (
 )
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import active_faults, silent_peers, why_nobody_voted, why_nothing_received
-from cluster.causes.story import Gap, RunTrace
+from cluster.causes.trace import Gap, RunTrace
 from cluster.core.effects import Order
 from cluster.core.raft.messages import (
     AppendEntries,

@@ -14,10 +14,10 @@ from copy import copy
 import msgspec
 
 from cluster.check.initial_values import infer_initial_values
+from cluster.check.linearizations import LinearizationGraph, LinearizationSearch, ReachableStates, may_contribute_to
 from cluster.check.models import UNSEEN, State, quoted_content
 from cluster.check.operations import NEVER, Operation
-from cluster.check.orders import LinearizationGraph, LinearizationSearch, ReachableStates, may_contribute_to
-from cluster.check.register_judge import RegisterChecker
+from cluster.check.register_checker import RegisterChecker
 from cluster.check.search import SearchLimitExceeded
 from cluster.check.violation import OK, UNKNOWN
 

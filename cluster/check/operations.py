@@ -22,7 +22,7 @@ import msgspec
 from cluster.check.formats.edn import edn_text
 from cluster.check.formats.entry import HistoryEntry, Malformed, MissingValue, SkipReasons, name_of
 from cluster.check.formats.order import is_in_order, sort_entries
-from cluster.check.keying import KeyLayout, detect_key_layout, is_key_value_pair
+from cluster.check.key_layout import KeyLayout, detect_key_layout, is_key_value_pair
 
 NEVER = 1 << 62
 # Operation name in a history -> model function. `delete` is a write of absent.

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 import msgspec
 
 from cluster.check.excerpt import observed_value
-from cluster.check.judge import KeyViolation
+from cluster.check.history_checker import KeyViolation
 from cluster.check.models import State, quoted_content
 from cluster.check.operations import Operation
 

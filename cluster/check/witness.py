@@ -24,7 +24,7 @@ from cluster.check.excerpt import (
     observed_value,
     prove_stale_read,
 )
-from cluster.check.judge import KeyViolation
+from cluster.check.history_checker import KeyViolation
 from cluster.check.models import State
 from cluster.check.operations import NEVER, Operation, history_prefix
 from cluster.check.reasons import INITIAL, Reason, find_reason

@@ -9,8 +9,8 @@ import re
 
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
+from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
-from cluster.commands.toggles import setting_sections, setting_values
 from cluster.commands.verbs import VERBS, verb_at
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError

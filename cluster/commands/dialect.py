@@ -10,9 +10,9 @@ from collections.abc import Callable, Mapping
 
 import msgspec
 
-from cluster.commands.spelling import match_name, match_value
+from cluster.commands.normalization import match_name, match_value
+from cluster.commands.settings import validate_setting
 from cluster.commands.targets import ROLES
-from cluster.commands.toggles import validate_setting
 from cluster.commands.words import Word, invalid_word
 from cluster.core.types import NODE_ID_PATTERN, NODES_MAX
 

@@ -12,8 +12,8 @@ from typing import cast
 from cluster.commands.dialect import LAB, Dialect
 from cluster.commands.line_reader import LEASE_MAX_US, Line, invalid_quantity
 from cluster.commands.model import Command
+from cluster.commands.normalization import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
 from cluster.commands.quantities import read_duration
-from cluster.commands.spelling import normalize_characters, strip_outer_quotes, strip_quotes, strip_zero_width
 from cluster.commands.verbs import BY_SPELLING, RUN_BY_NAME, VERBS
 from cluster.commands.words import ParseError, Word, did_you_mean, incomplete_command, invalid_word, merge_words, split
 from cluster.core.types import Micros

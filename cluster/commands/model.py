@@ -5,15 +5,15 @@ from __future__ import annotations
 from cluster.commands.targets import Links, Targets
 from cluster.commands.verbs.data import Get, Put, Workload
 from cluster.commands.verbs.debugging import Messages
-from cluster.commands.verbs.drill import Every, Expect
-from cluster.commands.verbs.group import Add, Remove, Replace, Rumour, Transfer
+from cluster.commands.verbs.incident import Arm, DropResponse, HoldResponse, Type
 from cluster.commands.verbs.keep import Keep
 from cluster.commands.verbs.lab_time import Freeze, Pace, PaceStep, RunTo, Thaw
 from cluster.commands.verbs.machine import Disk, Drift, Skew
+from cluster.commands.verbs.membership import Add, Remove, Replace, Rumour, Transfer
 from cluster.commands.verbs.network import Cut, CutShape, Isolate, Slow, Spoil, Throttle
-from cluster.commands.verbs.of_runs import Arm, DropResponse, HoldResponse, Type
 from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
+from cluster.commands.verbs.scripting import Every, Expect
 from cluster.commands.verbs.settings import SetToggle
 from cluster.core.types import Micros
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from decimal import Decimal
 
-from cluster.commands.spelling import normalize_characters
+from cluster.commands.normalization import normalize_characters
 from cluster.core.types import Micros
 
 # Eighteen integer digits exceed every valid value, and cannot overflow 64 bits.

@@ -21,8 +21,8 @@ import msgspec
 from cluster.commands.command import BaseCommand, check_resolvable
 from cluster.commands.grammar import parse
 from cluster.commands.model import Add, Command, Every, Heal, Replace, Reset
+from cluster.commands.normalization import normalize_characters
 from cluster.commands.quantities import ambiguous_readings, is_unit, read_duration, read_number
-from cluster.commands.spelling import normalize_characters
 from cluster.commands.words import ParseError, incomplete_command, split
 from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros, NodeId

@@ -10,8 +10,8 @@ from __future__ import annotations
 import msgspec
 
 # Events are defined next to the state machines that emit them, and re-exported here.
-from cluster.core.detect.ready import ShadowConvicted as ShadowConvicted
-from cluster.core.detect.ready import VerdictChanged as VerdictChanged
+from cluster.core.detect.events import ShadowConvicted as ShadowConvicted
+from cluster.core.detect.events import VerdictChanged as VerdictChanged
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.gossip.ready import RumourReceived as RumourReceived
 from cluster.core.kv.ops import Operation, Reply

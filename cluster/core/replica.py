@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from cluster.core.detect.verdicts import FailureDetector
+from cluster.core.detect.detector import FailureDetector
 from cluster.core.effects import (
     MEMBERSHIP_VERBS,
     AppliedDigest,
@@ -36,8 +36,7 @@ from cluster.core.errors import TemporarilyUnavailable
 from cluster.core.gossip.machine import RUMOUR, Gossip
 from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
-from cluster.core.kv.clock import LeaseClock
-from cluster.core.kv.limits import is_small_put, validation_error
+from cluster.core.kv.lease_clock import LeaseClock
 from cluster.core.kv.ops import (
     LEASE,
     READS,
@@ -53,8 +52,10 @@ from cluster.core.kv.ops import (
     encode_write,
 )
 from cluster.core.kv.store import Store
+from cluster.core.kv.validation import is_small_put, validation_error
 from cluster.core.kv.watch import Watches, WatchReply
 from cluster.core.policy import Policy, RaftPolicy
+from cluster.core.proposals import PendingProposals, WaitingRead
 from cluster.core.raft.compaction import SnapshotTrigger
 from cluster.core.raft.machine import Raft
 from cluster.core.raft.messages import Entry, HardState, Snapshot
@@ -72,7 +73,6 @@ from cluster.core.raft.ready import (
     TransferLeadership,
 )
 from cluster.core.types import PENDING_PROPOSALS_MAX, Micros, NodeId, Rng, Role, sorted_by_number
-from cluster.core.waiting import PendingProposals, WaitingRead
 
 # Rumours rotate through this many gossip keys per node, so a new one overwrites the oldest.
 RUMOURS_MAX = 8

@@ -21,7 +21,7 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import FRAME_BYTES_MAX, MS, Micros, NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.failures import SupervisorUnreachable
+from cluster.node.errors import SupervisorUnreachable
 from cluster.telemetry.control import (
     Batch,
     BreakpointReached,

@@ -13,8 +13,8 @@ from cluster.core.errors import ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import DATAGRAM_BYTES_MAX, NodeId
 from cluster.net import wire
-from cluster.node.complaints import WarningLog
 from cluster.node.listener import Identity
+from cluster.node.warning_log import WarningLog
 from cluster.runtime.platform import allow_datagram_size
 
 # Loopback sends immediately. A backlog beyond this would be stale by the time it was sent.

@@ -13,9 +13,9 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import NodeId, Rng
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.complaints import WarningLog
-from cluster.node.lane import SendQueue
 from cluster.node.listener import HANDSHAKE_BYTES_MAX, HANDSHAKE_TIMEOUT_S, Identity, set_nodelay
+from cluster.node.send_queue import SendQueue
+from cluster.node.warning_log import WarningLog
 
 BACKOFF_MIN_S: Final = 0.010
 BACKOFF_MAX_S: Final = 0.500

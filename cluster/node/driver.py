@@ -36,8 +36,8 @@ from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, Role
 from cluster.faults.plan import FaultPlan
+from cluster.node.breakpoints import BreakpointHit, BreakpointInbox
 from cluster.node.client_port import ClientPort
-from cluster.node.complaints import WarningLog
 from cluster.node.control import ControlLink
 from cluster.node.fault_shim import FaultShim
 from cluster.node.inbox import Inbox, NumberedOrder
@@ -45,10 +45,10 @@ from cluster.node.recorder import ReportingTransport, ReportSink, StepRecorder
 from cluster.node.round_trips import RttEstimator
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
-from cluster.node.traps import BreakpointHit, BreakpointInbox
+from cluster.node.warning_log import WarningLog
 from cluster.telemetry.events import AppliedMark, ClockGap, FaultHeard, LeaderCommit, NodeState, RoleTaken
-from cluster.telemetry.reports import to_telemetry_event
-from cluster.telemetry.states import ProcessMetrics, build_node_state
+from cluster.telemetry.node_state import ProcessMetrics, build_node_state
+from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turns import RECORD
 
 # With this many proposals pending, a leader writes on the storage thread instead of waiting for its own disk.

@@ -20,7 +20,7 @@ from cluster.core.errors import ProtocolError
 from cluster.core.types import NodeId
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.node.complaints import WarningLog
+from cluster.node.warning_log import WarningLog
 from cluster.runtime.platform import set_connection_option
 
 CONNECTIONS_MAX: Final = 512

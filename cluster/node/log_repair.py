@@ -16,8 +16,8 @@ from pathlib import Path
 
 from cluster.core.raft.messages import HardState
 from cluster.core.raft.ready import Persist
-from cluster.node.failures import StorageFailed
-from cluster.node.recovered import RecoveredState
+from cluster.node.errors import StorageFailed
+from cluster.node.recovered_state import RecoveredState
 from cluster.node.salvage import SalvagedLog, salvage
 from cluster.node.segments import SegmentedLog, repaired_log_path
 

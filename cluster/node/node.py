@@ -19,22 +19,22 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.causes.traps import parse_breakpoints
+from cluster.causes.breakpoints import parse_breakpoints
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
 from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan
-from cluster.node.complaints import WarningLog
 from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver
-from cluster.node.failures import PortUnavailable, StorageFailed, SupervisorUnreachable
+from cluster.node.errors import PortUnavailable, StorageFailed, SupervisorUnreachable
 from cluster.node.fault_shim import FaultShim
 from cluster.node.listener import Identity
-from cluster.node.recovered import RecoveredState
+from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import SegmentedLog
 from cluster.node.storage import Storage
 from cluster.node.transport import Transport
+from cluster.node.warning_log import WarningLog
 from cluster.telemetry.control import (
     MembersChanged,
     NodeSpec,

@@ -18,7 +18,7 @@ from cluster.core.replica import Replica
 from cluster.core.types import Micros, NodeId
 from cluster.net import wire
 from cluster.node.transport import Transport
-from cluster.telemetry.changes import FieldTracker, read_fields
+from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.turn_reports import SENT, LossReport, Note, encode_turn_reports, turn_note
 from cluster.telemetry.turns import Turn, input_kind
 

@@ -17,7 +17,7 @@ import msgspec
 
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.messages import Snapshot
-from cluster.node.recovered import RecoveredState
+from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import lock_directory
 from cluster.storage import segment_files, snapshot_files, wal
 from cluster.text.input_files import read_file

@@ -22,9 +22,9 @@ import msgspec
 
 from cluster.core.errors import CorruptLog
 from cluster.core.raft.ready import Persist
-from cluster.node.failures import StorageFailed
-from cluster.node.recovered import RecoveredState
-from cluster.node.tail import SegmentTail
+from cluster.node.errors import StorageFailed
+from cluster.node.recovered_state import RecoveredState
+from cluster.node.segment_tail import SegmentTail
 from cluster.storage import segment_files, snapshot_files, wal
 from cluster.storage.wal_writer import WalWriter
 

@@ -18,13 +18,13 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.net import wire
 from cluster.net.framing import Codec
-from cluster.node.complaints import WarningLog
 from cluster.node.datagrams import GossipEndpoint
 from cluster.node.dialer import Dialer
-from cluster.node.failures import PortUnavailable
+from cluster.node.errors import PortUnavailable
 from cluster.node.fault_shim import FaultShim
-from cluster.node.lane import SendQueue
 from cluster.node.listener import ConnectionRegistry, Identity, InboundConnection, OpenSession
+from cluster.node.send_queue import SendQueue
+from cluster.node.warning_log import WarningLog
 
 BACKLOG = 128
 

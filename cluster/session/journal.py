@@ -18,8 +18,8 @@ import msgspec
 
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.net.wire import encode_event_frames, encode_history_frames
-from cluster.session.recorded import MAGIC as MAGIC
-from cluster.session.recorded import with_checksum, wrap_in_history_frame
+from cluster.session.recording_format import MAGIC as MAGIC
+from cluster.session.recording_format import with_checksum, wrap_in_history_frame
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event
 from cluster.telemetry.history_json import to_json_record

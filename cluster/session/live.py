@@ -28,7 +28,7 @@ from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.processes import launch, rundir
 from cluster.processes.exits import describe_exit, read_log_tail
-from cluster.session.opening import STARTUP_ANSWER
+from cluster.session.startup import STARTUP_ANSWER
 from cluster.telemetry.control import (
     BreakpointReached,
     ControlMessage,

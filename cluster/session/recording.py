@@ -20,7 +20,13 @@ import msgspec
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import FRAME_BYTES_MAX, Micros, NodeId
 from cluster.net.framing import HEADER_BYTES
-from cluster.session.recorded import FRAME_BEGINNING, FrameContent, decode_frame, read_header, unknown_types_text
+from cluster.session.recording_format import (
+    FRAME_BEGINNING,
+    FrameContent,
+    decode_frame,
+    read_header,
+    unknown_types_text,
+)
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
 from cluster.telemetry.control import HistoryLine, TraceBatch
 from cluster.telemetry.event_validation import batches_with_wrong_times, nodes_if_plausible

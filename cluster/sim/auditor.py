@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.check.acked import count_acked
+from cluster.check.acked_writes import count_acked
 from cluster.core.kv.ops import Get, Operation, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS

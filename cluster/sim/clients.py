@@ -20,8 +20,8 @@ from cluster.core.kv.retries import NumberedWrite, RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import MS, SECOND, Micros, NodeId
-from cluster.sim.dice import SeededRng
-from cluster.sim.eras import HOT_KEYS
+from cluster.sim.hot_keys import HOT_KEYS
+from cluster.sim.rng import SeededRng
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
 from cluster.telemetry.histories import completion_fields, invocation_value
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US

@@ -11,11 +11,11 @@ from typing import Final
 
 import msgspec
 
+from cluster.causes.descriptions import describe_turn, format_seconds
 from cluster.causes.questions import claims_at_step
 from cluster.causes.rendering import render, violation_text
-from cluster.causes.sentences import describe_turn, format_seconds
 from cluster.core.types import MS, NodeId
-from cluster.sim.future import Branch
+from cluster.sim.branch import Branch
 from cluster.telemetry.turns import Record, Turn
 
 _EVENTS_SHOWN_MAX: Final = 4  # of one step

@@ -11,17 +11,17 @@ from typing import Any, ClassVar, Final
 
 import msgspec
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
+from cluster.causes.debugger import NO_TURN_TEXT, Answer, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.descriptions import format_seconds
 from cluster.causes.questions import claims_at_step, writes_submitted_at
-from cluster.causes.reader import NO_TURN_TEXT, Answer, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.reasons import Reason, render_reasons
-from cluster.causes.sentences import format_seconds
 from cluster.commands import model
 from cluster.core.errors import UsageError
 from cluster.core.types import NodeId
 from cluster.sim.blame import can_blame, find_culprit_step
+from cluster.sim.branch import Branch
 from cluster.sim.comparison import compare_branches
-from cluster.sim.future import Branch
 from cluster.sim.node_contents import describe_node_part
 from cluster.sim.overrides import Override, StepAction
 from cluster.sim.overrides import format_override as override_written
@@ -51,14 +51,14 @@ class Debugger(ReadOnlyDebugger[Branch]):
         hosts = self.run.world_at(self.step).hosts
         return [line for node in nodes for line in (f"{node} {part}", *describe_node_part(hosts[node], part))]
 
-    def _why_with_hint(self, request: lines.Why) -> Answer:
+    def _why_with_hint(self, request: debug_commands.Why) -> Answer:
         """Answer `why`, and suggest `blame` after a violation. The hint is only text: it is not one of the causes."""
         answer = self._why(request)
         if request.violation and can_blame(self.run.setup):
             return msgspec.structs.replace(answer, text=(*answer.text, BLAME_HINT))
         return answer
 
-    def _blame(self, request: lines.Blame) -> Answer:
+    def _blame(self, request: debug_commands.Blame) -> Answer:
         outcome = self.run.outcome()
         found = outcome.violation
         if found is None:
@@ -83,7 +83,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     # ---- branches -----------------------------------------------------------------------------------------------
 
-    def _drop_or_delay(self, request: lines.Drop | lines.DelayMessage) -> Answer:
+    def _drop_or_delay(self, request: debug_commands.Drop | debug_commands.DelayMessage) -> Answer:
         if not request.message:
             request = msgspec.structs.replace(request, message=self._next_message())
         number = request.message
@@ -121,7 +121,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             )
         return numbers[0]
 
-    def _apply_command(self, request: lines.LabCommand) -> Answer:
+    def _apply_command(self, request: debug_commands.LabCommand) -> Answer:
         command = request.command
         if isinstance(command, model.Skew | model.Drift) and sample_environment(self.run.setup).lease_reads:
             raise UsageError(
@@ -150,7 +150,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         self.run = branch
         self.step = step
 
-    def _switch_or_list(self, request: lines.Branches) -> Answer:
+    def _switch_or_list(self, request: debug_commands.Branches) -> Answer:
         if request.name:
             branch = self._get_branch(request.name)
             self._switch_branch(branch, self._last_steps.get(branch.name, self.step))
@@ -166,7 +166,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             listing.append(f"{marker} {branch.name}  {origin}")
         return self._answer_with(*listing)
 
-    def _undo(self, request: lines.Undo) -> Answer:
+    def _undo(self, request: debug_commands.Undo) -> Answer:
         """Return to the parent branch, at the step where the current branch began."""
         if not self.run.parent:
             raise UsageError("nothing to undo: this is the original run")
@@ -178,7 +178,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             raise UsageError(f"unknown branch {name!r} (choose from {', '.join(self.branches)})")
         return self.branches[name]
 
-    def _compare(self, request: lines.Compare) -> Answer:
+    def _compare(self, request: debug_commands.Compare) -> Answer:
         other = request.name or self.run.parent
         if not other:
             raise UsageError("no branch to compare with: create one with 'drop m906' or a fault such as 'crash leader'")
@@ -186,7 +186,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         answer = self._answer_with(*comparison.divergence, *comparison.consequences)
         return msgspec.structs.replace(answer, summary_line=len(comparison.divergence))
 
-    def _save(self, request: lines.Save) -> Answer:
+    def _save(self, request: debug_commands.Save) -> Answer:
         outcome = self.run.outcome()
         self._write(request.file, repro_written(build_repro(outcome)))
         command = f"faultline sim --repro {quote_path(request.file)}"
@@ -194,13 +194,13 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
         **ReadOnlyDebugger.handlers,
-        lines.Drop: _drop_or_delay,
-        lines.DelayMessage: _drop_or_delay,
-        lines.LabCommand: _apply_command,
-        lines.Branches: _switch_or_list,
-        lines.Undo: _undo,
-        lines.Compare: _compare,
-        lines.Save: _save,
-        lines.Why: _why_with_hint,
-        lines.Blame: _blame,
+        debug_commands.Drop: _drop_or_delay,
+        debug_commands.DelayMessage: _drop_or_delay,
+        debug_commands.LabCommand: _apply_command,
+        debug_commands.Branches: _switch_or_list,
+        debug_commands.Undo: _undo,
+        debug_commands.Compare: _compare,
+        debug_commands.Save: _save,
+        debug_commands.Why: _why_with_hint,
+        debug_commands.Blame: _blame,
     }

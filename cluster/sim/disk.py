@@ -18,8 +18,8 @@ import msgspec
 from cluster.core.raft.messages import Snapshot
 from cluster.core.raft.ready import Persist
 from cluster.core.types import Micros, NodeId
-from cluster.sim.dice import SeededRng
-from cluster.sim.stages import RecoveredState, RemoveSegments, Stage
+from cluster.sim.disk_stages import RecoveredState, RemoveSegments, Stage
+from cluster.sim.rng import SeededRng
 from cluster.storage import wal
 from cluster.storage.wal_writer import WalWriter
 

@@ -22,12 +22,12 @@ from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import SECOND, Micros, NodeId
 from cluster.faults.plan import NodeFault
-from cluster.sim.dice import SeededRng
 from cluster.sim.disk import Disk
 from cluster.sim.network import Link
+from cluster.sim.rng import SeededRng
 from cluster.sim.setup import SimEnvironment
 from cluster.telemetry.events import ClockGap, NodeReady, ProcessChanged, TermRun
-from cluster.telemetry.states import ProcessMetrics
+from cluster.telemetry.node_state import ProcessMetrics
 
 if TYPE_CHECKING:
     from cluster.sim.clients import Client

@@ -15,7 +15,7 @@ from cluster.core.kv.ops import Compact, DeleteRange, Operation, Reply, Scan
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.clients import Client
-from cluster.sim.eras import generation_prefix
+from cluster.sim.hot_keys import generation_prefix
 
 if TYPE_CHECKING:
     from cluster.sim.world import World

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster.causes.lines import DelayMessage, Drop, LabCommand, parse_command
+from cluster.causes.debug_commands import DelayMessage, Drop, LabCommand, parse_command
 from cluster.commands import Command, model
 from cluster.commands.quantities import write_duration
 from cluster.core.errors import UsageError

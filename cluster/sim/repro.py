@@ -15,9 +15,9 @@ import msgspec
 from cluster.check.violation import Violation
 from cluster.core.errors import NewerFormat, UsageError
 from cluster.sim.flight_recorder import record_run
-from cluster.sim.judge import RunListener
 from cluster.sim.overrides import parse_override
 from cluster.sim.run import Outcome, run
+from cluster.sim.run_checker import RunListener
 from cluster.sim.schedule import iter_schedule
 from cluster.sim.script_run import checked_script_lines
 from cluster.sim.setup import Setup, check_setup, sample_environment

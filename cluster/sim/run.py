@@ -10,8 +10,8 @@ from copy import copy
 import msgspec
 
 from cluster.check.violation import Violation
-from cluster.sim.exercised import RunCounters
-from cluster.sim.judge import RunListener, ViolationFound
+from cluster.sim.counters import RunCounters
+from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.script.results import LineResult

@@ -14,7 +14,7 @@ from types import MappingProxyType
 from cluster.commands import Command, parse, parse_script
 from cluster.commands.quantities import write_duration
 from cluster.core.types import MS, SECOND, Micros
-from cluster.sim.dice import SeededRng
+from cluster.sim.rng import SeededRng
 from cluster.sim.setup import Setup, SimEnvironment
 
 TimedCommand = tuple[Micros, Command]

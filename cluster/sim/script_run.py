@@ -25,8 +25,8 @@ from cluster.core.errors import UsageError
 from cluster.core.kv.ops import Get, Operation, Put, Reply
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.sim.clients import SingleOperationClient
-from cluster.sim.judge import ViolationFound
 from cluster.sim.leader_requests import LeaderRequests
+from cluster.sim.run_checker import ViolationFound
 from cluster.sim.schedule import format_timed_command
 from cluster.sim.script_faults import SCRIPT_CLIENT, execute_immediate
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult, classify_error

@@ -13,12 +13,12 @@ from types import MappingProxyType
 
 import msgspec
 
-from cluster.commands.toggles import check_bug_names, with_bugs
+from cluster.commands.settings import check_bug_names, with_bugs
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
-from cluster.sim.dice import SeededRng
+from cluster.sim.rng import SeededRng
 
 # The fault kinds that a run can generate, with their descriptions.
 # A new kind needs an entry here, a generator in `schedule.FAULT_SEQUENCES`, and an implementation in `world.World`.

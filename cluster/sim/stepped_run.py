@@ -17,8 +17,8 @@ from collections.abc import Iterator
 from cluster.check.violation import Violation
 from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
-from cluster.sim.judge import RunListener, ViolationFound
 from cluster.sim.overrides import apply_step_action, format_override, parse_override
+from cluster.sim.run_checker import RunListener, ViolationFound
 from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World

@@ -17,8 +17,8 @@ from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import Persist, RaftEvent
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.changes import FieldTracker, read_fields
 from cluster.telemetry.events import FaultBegan, FaultEnded, LightChanged, ProcessChanged
+from cluster.telemetry.field_changes import FieldTracker, read_fields
 from cluster.telemetry.turns import (
     START,
     ExternalEvent,

@@ -20,18 +20,18 @@ from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.faults.leases import Lease, LeaseTable
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.clients import Client, SteadyWriter
-from cluster.sim.dice import SeededRng
-from cluster.sim.eras import HotKeyChooser
 from cluster.sim.host import Host
+from cluster.sim.hot_keys import HotKeyChooser
 from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
-from cluster.sim.judge import RunChecker, RunListener, ViolationFound
 from cluster.sim.network import Link
+from cluster.sim.rng import SeededRng
+from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound
 from cluster.sim.schedule import TimedCommand, format_timed_command, iter_schedule
 from cluster.sim.script_faults import SCRIPT_CLIENT
 from cluster.sim.script_revision_1 import Revision1ScriptRun
 from cluster.sim.script_run import ScriptRun
 from cluster.sim.setup import Setup, build_policy, sample_environment
-from cluster.sim.trace import TraceHasher
+from cluster.sim.trace_hash import TraceHasher
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from cluster.net.wire import CONTROL
+from cluster.supervisor.attach import LabAttachServer
 from cluster.supervisor.nodes import ConnectedNodes
-from cluster.supervisor.seats import LabAttachServer
 from cluster.supervisor.time_control import TimeControl
 from cluster.telemetry.control import BreakpointReached, ResumeNodes, SetBreakpoints, TraceBatch
 

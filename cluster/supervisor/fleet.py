@@ -16,8 +16,8 @@ from pathlib import Path
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import NodeId
-from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.exits import FROM_OUTSIDE, Exit
+from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import NodeComplaint, NodeReady, ProcessChanged, UnexpectedExit

@@ -14,13 +14,13 @@ from cluster.clock.lab_clock import LabClockWriter
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, NodeId
 from cluster.faults.leases import LeaseTable
-from cluster.processes.children import ProcessOwner
+from cluster.processes.owner import ProcessOwner
+from cluster.supervisor.checkers import LiveCheckers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.committed import CommittedProgress
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.faults import FaultInjector
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.judges import LiveCheckers
 from cluster.supervisor.members import LabLocation, Members
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import build_lab_opened

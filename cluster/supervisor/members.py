@@ -14,7 +14,7 @@ from cluster.core.policy import Policy
 from cluster.core.types import NodeId
 from cluster.faults.leases import LeaseTable
 from cluster.processes import ports
-from cluster.supervisor import data
+from cluster.supervisor import data_dir
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
@@ -99,7 +99,7 @@ class Members:
         """
         port = ports.allocate_next(self.ports.values())
         if self._spec.data_dir:
-            data.write_membership(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
+            data_dir.write_membership(Path(self._location.nodes_dir), self._spec, (*self.ports, node))
         self.ports[node] = port
         self._fleet.register(node, partial(self._build_node_launch, node), is_node=True)
         self._event_hub.emit(NodeEnlisted(now_us(), node))

@@ -29,22 +29,22 @@ from cluster.clock import lab_clock
 from cluster.clock.monotonic import now_us
 from cluster.core.errors import EnvironmentFailed, ProtocolError, UsageError
 from cluster.processes import ports, rundir
-from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.limits import THREADS_PER_NODE, check_limits, describe_limit_error
+from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import fork_zygote
 from cluster.runtime.standard_streams import install_lossy_stderr
 from cluster.session.journal import HistoryFile, Journal
-from cluster.session.opening import STARTUP_ANSWER, read_spec
-from cluster.supervisor import data, opening
+from cluster.session.startup import STARTUP_ANSWER, read_spec
+from cluster.supervisor import data_dir, startup
+from cluster.supervisor.attach import LabAttachServer
+from cluster.supervisor.checkers import all_sockets_read
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.debugging import DebugRelay, handle_debug_request
 from cluster.supervisor.event_hub import EventHub
-from cluster.supervisor.judges import all_sockets_read
+from cluster.supervisor.executor import CommandExecutor
 from cluster.supervisor.lab import Lab
 from cluster.supervisor.members import LabLocation
-from cluster.supervisor.orders import CommandExecutor
 from cluster.supervisor.profiles import check_spec, voters_of
-from cluster.supervisor.seats import LabAttachServer
 from cluster.supervisor.shutdown import end_lab
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.control import HistoryLine, LabSpec, NotOpened, Opened
@@ -66,7 +66,7 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
     """
     with ExitStack() as stack:
         try:
-            spec = data.apply_stored_membership(spec)
+            spec = data_dir.apply_stored_membership(spec)
             check_spec(spec)
             _check_machine(spec)
             spec = with_seed(spec)
@@ -121,7 +121,7 @@ def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -
     first_epoch = 0
     if spec.data_dir:
         nodes_dir = rundir.require_utf8(rundir.absolute(spec.data_dir))
-        first_epoch = data.claim(nodes_dir, spec, stack)
+        first_epoch = data_dir.claim(nodes_dir, spec, stack)
     clock_path = str(run_dir.path / "clock")
     lab_clock.create_clock_page(clock_path)
     allocated = ports.allocate(spec.nodes, spec.base_port)
@@ -247,7 +247,7 @@ async def _serve(
             answer.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
             answer.close()
             lab.open()
-            opening.complete(lab)
+            startup.complete(lab)
             tasks.create_task(_run_periodic_work(lab, records, attach_server))
             why = await ending
             raise _LabEnded

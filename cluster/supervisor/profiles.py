@@ -13,7 +13,7 @@ import msgspec
 
 from cluster import __version__
 from cluster.clock.monotonic import now_us
-from cluster.commands.toggles import bugs_in, check_bug_names, with_bugs
+from cluster.commands.settings import bugs_in, check_bug_names, with_bugs
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from cluster.clock.lab_clock import REAL_TIME_SPEED
 from cluster.clock.monotonic import now_us
-from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
+from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
+from cluster.supervisor.attach import LabAttachServer
 from cluster.supervisor.collector import Collector
 from cluster.supervisor.lab import Lab
-from cluster.supervisor.seats import LabAttachServer
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
 _TERMINATE_WITHIN_S = 0.4

@@ -6,10 +6,10 @@ import asyncio
 
 from cluster.clock.monotonic import now_us
 from cluster.core.types import SECOND, Micros
+from cluster.supervisor.checkers import LiveCheckers
 from cluster.supervisor.clients import WorkloadClients
 from cluster.supervisor.event_hub import EventHub
 from cluster.supervisor.fleet import Fleet
-from cluster.supervisor.judges import LiveCheckers
 from cluster.telemetry.control import AckedCountResult
 from cluster.telemetry.roster import leader_of
 

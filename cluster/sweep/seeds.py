@@ -28,7 +28,7 @@ import msgspec
 from cluster.commands.script import ScriptLine
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND, Micros
-from cluster.sim.exercised import RunCounters
+from cluster.sim.counters import RunCounters
 from cluster.sim.run import Outcome, run_whole_script
 from cluster.sim.setup import Setup, build_policy, sample_environment
 from cluster.sim.shrink import RUNS_MAX, shrink

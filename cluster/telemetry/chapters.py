@@ -22,10 +22,10 @@ from cluster.core.types import SECOND, Micros, NodeId
 from cluster.telemetry import events as e
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.durations import format_duration
 from cluster.telemetry.fold import fold
+from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
-from cluster.telemetry.standstill import lab_us
-from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import EMPTY, ClusterView, LeaderTerm
 
 _CHAPTER_EVENTS: Final = frozenset(

@@ -16,7 +16,7 @@ from msgspec.structs import astuple
 from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeId, Role, is_node_id
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import PROCESS_STATES
-from cluster.telemetry.group_events import GroupChanged
+from cluster.telemetry.membership_events import GroupChanged
 
 # Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND

@@ -18,10 +18,10 @@ from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
 from cluster.telemetry.exits import UnexpectedExit as UnexpectedExit
-from cluster.telemetry.group_events import GroupChanged as GroupChanged
-from cluster.telemetry.group_events import NodeEnlisted as NodeEnlisted
-from cluster.telemetry.group_events import NodeReady as NodeReady
-from cluster.telemetry.group_events import SnapshotMade as SnapshotMade
+from cluster.telemetry.membership_events import GroupChanged as GroupChanged
+from cluster.telemetry.membership_events import NodeEnlisted as NodeEnlisted
+from cluster.telemetry.membership_events import NodeReady as NodeReady
+from cluster.telemetry.membership_events import SnapshotMade as SnapshotMade
 from cluster.telemetry.violations import ViolationDetail
 
 # ---- events from nodes ----------------------------------------------------------------------------------------------

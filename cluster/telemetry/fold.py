@@ -21,12 +21,12 @@ from cluster.telemetry import events as e
 from cluster.telemetry.bounded import keep_newest, trim_log, truncate_line
 from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
+from cluster.telemetry.durations import format_duration, humanize_durations
+from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, resign
+from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
-from cluster.telemetry.sides import apply_sides
-from cluster.telemetry.standstill import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
-from cluster.telemetry.times import format_duration, humanize_durations
 from cluster.telemetry.verdicts import classify_verdict
 from cluster.telemetry.view import (
     EXITS_MAX,

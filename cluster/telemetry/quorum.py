@@ -13,8 +13,8 @@ import msgspec
 from cluster.commands.roster import Pair, reachable_both_ways
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import memoize_last
-from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.view import ClusterView, NodeView
 
 QUORUM = "QUORUM"

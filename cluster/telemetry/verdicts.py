@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import Verdict
-from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import ClusterView, VerdictView
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.check.acked import AckedCount, count_acked
+from cluster.check.acked_writes import AckedCount, count_acked
 
 
 class AcknowledgedWrites:

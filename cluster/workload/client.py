@@ -12,8 +12,8 @@ import asyncio
 import random
 
 from cluster.clock.monotonic import now_us
-from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import Cas, Get, Operation, Put, Reply, Scan
+from cluster.core.kv.validation import validation_error
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry.control import (
@@ -29,12 +29,12 @@ from cluster.telemetry.control import (
 )
 from cluster.telemetry.histories import completion_fields, describe_reply, first_process, invocation_value
 from cluster.workload.acknowledged_writes import AcknowledgedWrites
+from cluster.workload.control_link import MessageToClient, SupervisorLink
 from cluster.workload.kv_client import KeyValueClient
 from cluster.workload.lab_loop import loop_time_us
-from cluster.workload.link import MessageToClient, SupervisorLink
 from cluster.workload.operation_chooser import SLOTS, ChosenOperation, OperationChooser
 from cluster.workload.pace import Pace
-from cluster.workload.route import Router
+from cluster.workload.router import Router
 
 _COUNT_TRIES = 12
 _COUNT_PAUSE_S = 0.25

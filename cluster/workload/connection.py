@@ -16,7 +16,7 @@ from cluster.core.kv.ops import Operation, Reply, Watch
 from cluster.core.types import Micros
 from cluster.net import wire
 from cluster.net.framing import FrameSplitter
-from cluster.workload.stream import WatchStream
+from cluster.workload.watch_stream import WatchStream
 
 HOST: Final = "127.0.0.1"
 INFLIGHT_MAX: Final = 1_024

@@ -30,7 +30,7 @@ from cluster.core.kv.retries import RetrySession
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, Micros, NodeId
 from cluster.workload.lab_loop import loop_time_us
-from cluster.workload.route import Router
+from cluster.workload.router import Router
 
 # The delay before retrying a request or resuming a watch.
 _PAUSE_US: Micros = 50 * MS

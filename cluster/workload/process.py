@@ -14,8 +14,8 @@ import msgspec
 from cluster.clock.lab_clock import LabClock
 from cluster.telemetry.control import WorkloadSpec
 from cluster.workload.client import Client
+from cluster.workload.control_link import SupervisorLink
 from cluster.workload.lab_loop import LabLoop
-from cluster.workload.link import SupervisorLink
 
 _NICENESS = 5
 

@@ -15,7 +15,7 @@ from typing import Literal
 
 import msgspec
 
-from cluster.commands.spelling import ON_OFF_WORDS, match_name, match_value
+from cluster.commands.normalization import ON_OFF_WORDS, match_name, match_value
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.text.documents import DocumentError, TomlSyntaxError, parse_toml

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from scenarios.card.model import IncidentSpec
 from scenarios.records.outcome import AlertFired
-from scenarios.verdict.figures import AlertEvaluator, read_record
+from scenarios.verdict.metrics import AlertEvaluator, read_record
 from scenarios.watch.messages import RecordLines
 
 

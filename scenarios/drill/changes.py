@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
+from scenarios.drill.observations import Change
 from scenarios.drill.scoring import ActionRecord, BatchResult
-from scenarios.drill.seen import Change
 
 # The start time of a batch and its settings.
 Settings = tuple[float, Mapping[str, str]]

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.drill.deeds import DrillAction, command_name
+from scenarios.drill.actions import DrillAction, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
 from scenarios.drill.scoring import ActionRecord

@@ -12,9 +12,9 @@ from contextlib import AbstractAsyncContextManager
 from typing import Protocol
 
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import BatchResult
-from scenarios.drill.seen import BatchObservation
 
 # Receives the result of an injected fault once it is known.
 Answer = Callable[[str], None]

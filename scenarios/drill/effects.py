@@ -23,7 +23,7 @@ from scenarios.drill.scoring import SERVED_MIN
 from scenarios.lines import write_atomically
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome
-from scenarios.verdict.figures import evaluate_metric
+from scenarios.verdict.metrics import evaluate_metric
 
 FORMAT = 1
 SHIPPED = "effects.json"

@@ -23,10 +23,10 @@ from scenarios.drill.driver import Answer
 from scenarios.drill.effects import served_share
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
-from scenarios.drill.observing import RunObserver, observe_run
+from scenarios.drill.observations import BatchObservation
+from scenarios.drill.observer import RunObserver, observe_run
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import BatchResult
-from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import LostRun, RunSession
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFinished, RunUpdate

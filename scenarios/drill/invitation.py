@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 
 from cluster.runtime.platform import named_socket
-from scenarios.drill.seats import match_named_sockets
+from scenarios.drill.attach import match_named_sockets
 
 _NAME: Final = "faultline-on-call-{uid}-{pid}-{seed}-{level}-{batches}"
 

@@ -8,9 +8,9 @@ from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace
 
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark, describe_batch, recovered_since
-from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import AlertFired
 
 Listener = Callable[[str], None]

@@ -15,7 +15,7 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from scenarios.card.model import Drill
-from scenarios.drill.deeds import DrillAction, command_name
+from scenarios.drill.actions import DrillAction, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
 

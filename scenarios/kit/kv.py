@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from cluster.backends.etcd.interface import Kv
 from cluster.backends.etcd.open_client import open_urls
-from cluster.backends.etcd.port import Kv
 from cluster.backends.etcd.raft_client import ATTEMPT_MS
 from scenarios.kit.process import Process
 

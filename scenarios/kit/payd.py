@@ -23,7 +23,7 @@ import sqlite3
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from scenarios.kit import fence, idempotency, telling
+from scenarios.kit import fence, idempotency, ledger_outbox
 from scenarios.kit.calls import OK, STALE, serve
 from scenarios.kit.database import open_db, transaction
 from scenarios.kit.idempotency import IdempotencyGuard, MemoryStore, SqlStore, StatusAndBody, StoreResultCallback
@@ -47,8 +47,8 @@ async def main(process: Process) -> None:
 
 async def open_payd(process: Process) -> Payd:
     """Open the service's database and ledger, recovering any state from before a restart."""
-    db = open_db(process.work / f"{process.name}.sqlite", telling.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
-    ledger = await telling.open_ledger(process, db)
+    db = open_db(process.work / f"{process.name}.sqlite", ledger_outbox.SCHEMA, fence.SCHEMA, idempotency.SCHEMA)
+    ledger = await ledger_outbox.open_ledger(process, db)
     return Payd(db, ledger, process, await _idempotency_guard(process, db))
 
 
@@ -139,7 +139,7 @@ class Payd:
             seen = fence.admit(self._db, args["order"], args["token"])
         row = 0
         if seen is None:
-            row = telling.insert_entry(self._db, kind, args, args.get("order")).row
+            row = ledger_outbox.insert_entry(self._db, kind, args, args.get("order")).row
             keep((OK, {"receipt": _receipt(kind, row)}))
         return row, seen
 

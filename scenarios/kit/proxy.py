@@ -32,9 +32,9 @@ from cluster.workload.run_clock import now_us
 from scenarios.card.links import PROXY_STARTED_EVENT, LinkRule, Pair
 from scenarios.kit.calls import ANSWERS, CALLS
 from scenarios.kit.process import Process
-from scenarios.kit.proxy_answers import InFlightCalls, ResponseFaults
 from scenarios.kit.proxy_callers import identify_caller
-from scenarios.kit.proxy_lane import DelayQueue
+from scenarios.kit.proxy_queue import DelayQueue
+from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
 from scenarios.process_messages import Caught as CaughtWord
 from scenarios.process_messages import Route, Routed
 

@@ -14,7 +14,7 @@ from typing import TypeVar
 
 from redis.exceptions import ConnectionError as Disconnected
 
-from scenarios.kit.on_redis import EXTEND, RELEASE, OwnedRedisKeys
+from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 
 _RETRY_S = 0.05
 T = TypeVar("T")

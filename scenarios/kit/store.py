@@ -13,7 +13,7 @@ from cluster.backends.ringstore.client import StoreClient
 from cluster.core.ringstore.cells import newest_stamp
 from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
 from cluster.core.ringstore.placement import Placement
-from cluster.core.ringstore.stamps import WALL, TimestampGenerator
+from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import MS
 from scenarios.kit.process import Process
 
@@ -26,7 +26,7 @@ class Store:
     """A client for the ring store backend named `backend`.
 
     Args:
-        clock: The timestamp scheme, as in `cluster.core.ringstore.stamps`. The default is the wall clock.
+        clock: The timestamp scheme, as in `cluster.core.ringstore.timestamps`. The default is the wall clock.
         factor: The replication factor that `owner` assumes.
     """
 
@@ -58,7 +58,7 @@ class Store:
 
         Args:
             values: The new value of each column; None deletes the column.
-            level: A consistency level from `cluster.core.ringstore.levels`.
+            level: A consistency level from `cluster.core.ringstore.consistency`.
             over: For each column, the timestamp of the cell that was read before this write.
         """
         write = Write(key, dict(values), level, stamp, dict(over or {}))

@@ -23,23 +23,23 @@ import msgspec
 from cluster.commands import parse
 from cluster.commands.dialect import incident_dialect
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.processes.children import ZYGOTE_GONE
+from cluster.processes.owner import ZYGOTE_GONE
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from scenarios import process_messages as control
 from scenarios.card.model import IncidentSpec, with_live_setting
 from scenarios.card.processes import Proc, arguments
-from scenarios.faults.by_hand import ManualFaults
 from scenarios.faults.links import LinkInjector
-from scenarios.faults.links_by_hand import ManualLinkFaults
+from scenarios.faults.manual import ManualFaults
+from scenarios.faults.manual_links import ManualLinkFaults
 from scenarios.faults.timeline import Actuators, Timeline
 from scenarios.lines import LineFile, now_ns
 from scenarios.records import Params
 from scenarios.records.outcome import UnexpectedExit
+from scenarios.run.freeze import FreezeOptions, RunFreezer
 from scenarios.run.processes import Processes
 from scenarios.run.proxies import APP, Proxies
 from scenarios.run.restarts import ServerRestarts
 from scenarios.run.servers import Servers
-from scenarios.run.standstill import FreezeOptions, RunFreezer
 from scenarios.watch.messages import GO
 
 READY_DEADLINE_S = 30.0

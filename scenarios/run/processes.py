@@ -20,8 +20,8 @@ import msgspec
 
 from cluster.clock.lab_clock import LabClock
 from cluster.net.connection import FramedConnection
-from cluster.processes.children import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.exits import signal_name
+from cluster.processes.owner import ZYGOTE_GONE, ProcessOwner
 from cluster.processes.zygote import Continued, Exited, Refused, Report, Started, Stopped
 from cluster.workload.run_clock import now_us
 from scenarios.lines import LineFile, now_ns

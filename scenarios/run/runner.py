@@ -38,13 +38,13 @@ from scenarios.records.retention import in_use, prune
 from scenarios.records.version import write_version
 from scenarios.run import proxies
 from scenarios.run.external_servers import check_external_servers, check_servers_can_freeze
+from scenarios.run.freeze import FreezeOptions
 from scenarios.run.orchestrator import Orchestrator, RunEnvironment
 from scenarios.run.servers import check_urls, preloads, prepare
-from scenarios.run.standstill import FreezeOptions
 from scenarios.run.traces import Traces
-from scenarios.verdict.judging import judge, write_verdict
+from scenarios.verdict.verdicts import judge, write_verdict
+from scenarios.watch.description import describe_run
 from scenarios.watch.messages import RunFinished
-from scenarios.watch.opening import describe_run
 from scenarios.watch.request import Accepted
 from scenarios.watch.request import RunOptions as RunOptions
 from scenarios.watch.server import RunAttachServer

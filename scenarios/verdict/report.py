@@ -21,7 +21,7 @@ from scenarios.model import Metamorphic
 from scenarios.records import Records
 from scenarios.records.outcome import Outcome, fault_name, variant_name
 from scenarios.seed_rows import ReportRow
-from scenarios.verdict.judging import LatestVerdict
+from scenarios.verdict.verdicts import LatestVerdict
 
 _EVIDENCE_SHOWN = 3
 _VARIANTS = ("broken", "canonical")

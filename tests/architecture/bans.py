@@ -45,7 +45,7 @@ LOOSE_TASKS: dict[str, str] = {}
 POLLS = {
     "tests/cluster/node/lab.py": "callbacks of another connection change the state without a notification",
     "tests/e2e/terminal.py": "a terminal does not signal that its contents changed",
-    "tests/e2e/fronts.py": "another process creates its run directory without a notification",
+    "tests/e2e/cli_process.py": "another process creates its run directory without a notification",
 }
 
 # Banned builtin -> advice

@@ -45,7 +45,7 @@ ALLOWED = {
         "scenarios/watch/fold.py: goes on",
     ),
     "converts units and symbols in finished text for display or speech": (
-        "cluster/telemetry/times.py",
+        "cluster/telemetry/durations.py",
         "tui/modes/lab/panes/plain_text.py",
     ),
     "drives the real screen as a test does, and fails if a label changes": ("tui/tools/bench/",),

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.architecture.banned_references import find_banned_references
 from tests.architecture.source import CHECKOUT, paths, report
-from tests.architecture.words import find_banned_references
 
 
 def text_of(path: str) -> str:

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from cluster.processes import rundir
 from tests.cluster.supervisor.labs import DEADLINE_S, parent_of
-from tests.e2e.fronts import ROOT
+from tests.e2e.cli_process import ROOT
 
 _POLL_INTERVAL_S = 0.03
 

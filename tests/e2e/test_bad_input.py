@@ -18,9 +18,9 @@ from cluster.session.journal import MAGIC, Journal
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import Heartbeat
 from scenarios.catalog import load
-from scenarios.verdict.judging import judge, write_verdict
+from scenarios.verdict.verdicts import judge, write_verdict
 from tests.cluster.supervisor.labs import Labs
-from tests.e2e.fronts import environment, faultline
+from tests.e2e.cli_process import environment, faultline
 from tests.e2e.small_disk import SmallDisk
 from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests.e2e.fronts import ROOT, environment, faultline
+from tests.e2e.cli_process import ROOT, environment, faultline
 from tests.e2e.terminal import Terminal
 
 pytestmark = [pytest.mark.processes]

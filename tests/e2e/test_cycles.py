@@ -9,7 +9,7 @@ import pytest
 
 from cluster.telemetry.control import LabSpec
 from tests.cluster.supervisor.labs import Labs, ProcessWatcher, children_of, parent_of
-from tests.e2e.fronts import sockets_of
+from tests.e2e.cli_process import sockets_of
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow]
 

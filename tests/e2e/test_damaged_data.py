@@ -10,7 +10,7 @@ import pytest
 from cluster.storage import segment_files, wal
 from tests.cluster.node import disks
 from tests.cluster.node.disks import record_offsets, zero_from
-from tests.e2e.fronts import faultline
+from tests.e2e.cli_process import faultline
 
 pytestmark = [pytest.mark.processes]
 

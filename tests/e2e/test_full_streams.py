@@ -15,10 +15,10 @@ from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
 from cluster.session.journal import Journal
 from scenarios.catalog import load
-from scenarios.verdict.judging import judge, write_verdict
-from tests.cluster.telemetry.happened import opened
-from tests.e2e.fronts import environment
-from tests.e2e.hand_made_runs import DOUBLE_CHARGES
+from scenarios.verdict.verdicts import judge, write_verdict
+from tests.cluster.telemetry.sample_events import opened
+from tests.e2e.cli_process import environment
+from tests.e2e.stub_incident_cli import DOUBLE_CHARGES
 from tests.marks import exhaustive_except
 from tests.scenarios.run_dirs import stale_lock_run
 from tui.cli import LazyCommandGroup
@@ -101,7 +101,7 @@ def run_with_full_stream(here: Path, name: str, *, full: str) -> tuple[int, str]
     line = [name, *CASES[name].line.format(here=here).split()]
     with Path("/dev/full").open("wb") as disk:
         done = subprocess.run(
-            [sys.executable, "-P", "-m", "tests.e2e.hand_made_runs", *line],
+            [sys.executable, "-P", "-m", "tests.e2e.stub_incident_cli", *line],
             env=environment(here),
             check=False,
             **{full: disk, other: subprocess.PIPE},

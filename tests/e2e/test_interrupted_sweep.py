@@ -13,7 +13,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.e2e.fronts import environment
+from tests.e2e.cli_process import environment
 from tests.marks import exhaustive_except
 
 pytestmark = [pytest.mark.processes]

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from tests import known_commands
-from tests.e2e.fronts import faultline
+from tests.e2e.cli_process import faultline
 from tests.known_scripts import EXPECT_AT_S, NODES, sample
 
 SAMPLE = sample(30)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.fronts import faultline
+from tests.e2e.cli_process import faultline
 
 pytestmark = pytest.mark.processes
 

@@ -9,7 +9,7 @@ import pytest
 
 from cluster.core.errors import CorruptLog
 from cluster.storage import wal
-from tests.e2e import fronts
+from tests.e2e import cli_process
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -31,7 +31,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> bytes:
     data = tmp_path_factory.mktemp("data")
     runtime = tmp_path_factory.mktemp("runtime")
     options = ("-n", "3", "--rate", "30", "--for", "6s", "--json", "--data", str(data), "--script", "-")
-    done = fronts.faultline(runtime, "live", "--headless", *options, stdin=SCRIPT, within_s=60.0)
+    done = cli_process.faultline(runtime, "live", "--headless", *options, stdin=SCRIPT, within_s=60.0)
     report = json.loads(done.stdout)
     assert report["acked"] > 20
     assert len(report["leaders"]) > 1

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.fronts import faultline
+from tests.e2e.cli_process import faultline
 from tests.released.samples import SECOND, copied, unpacked
 from tests.released.test_newer import later_log
 

@@ -19,7 +19,7 @@ import pytest
 from cluster.session.live import LiveSession
 from cluster.telemetry.roster import leader_of
 from tests.cluster.supervisor.labs import Listener, children_of, parent_of
-from tests.e2e.fronts import ROOT, environment, wait_for_run_dir
+from tests.e2e.cli_process import ROOT, environment, wait_for_run_dir
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(120)]
 

@@ -16,9 +16,9 @@ TESTS = (
     "tests/cluster/node/test_transport.py::test_gossip_near_the_datagram_limit_arrives",
     "tests/cluster/node/test_transport.py::test_connection_reset_before_setup_is_not_an_error",
     "tests/scenarios/convergence/test_gossip_storm_datagrams.py",
-    "tests/scenarios/drill/test_seats.py",
+    "tests/scenarios/drill/test_attach.py",
     "tests/scenarios/kit/test_proxy.py::test_reset_reaches_the_server_when_the_client_has_already_reset",
-    "tests/tui/cli/test_drill_seat.py",
+    "tests/tui/cli/test_drill_join.py",
     "tests/tui/cli/test_input_lines.py",
     "tests/tui/shell/test_copying.py::test_default_clipboard_is_pbcopy_only_on_macos",
 )

@@ -16,7 +16,7 @@ import pytest
 from cluster.session.live import LiveSession
 from scenarios.catalog import load_specs
 from tests.cluster.supervisor.labs import DEADLINE_S, Listener, children_of
-from tests.e2e import fronts, test_lost_drill
+from tests.e2e import cli_process, test_drill_resume
 from tests.marks import exhaustive_except
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import SEED, RealRuns
@@ -36,7 +36,7 @@ EACH_CARD = [
 
 
 async def test_lab_reports_the_end_of_a_pause_and_a_restart():
-    async with fronts.faulty_headless_run() as front:
+    async with cli_process.faulty_headless_run() as front:
         family = [front.pid, front.supervisor, front.zygote, *children_of(front.zygote)]
         assert {psutil.Process(pid).cmdline()[0] for pid in family} == {sys.executable}
         operator = Listener(await LiveSession.attach(front.run_dir, "operator"))
@@ -58,7 +58,7 @@ async def test_lab_reports_the_end_of_a_pause_and_a_restart():
 async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scratch):
     script = scratch / "script"
     script.write_text("crash n3\n")
-    async with fronts.faulty_headless_run() as front:
+    async with cli_process.faulty_headless_run() as front:
         with open(script if kind == "file" else kind) as source:  # noqa: ASYNC230 - the file is read by the child
             client = await asyncio.create_subprocess_exec(
                 sys.executable,
@@ -71,7 +71,7 @@ async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scr
                 stdin=source,
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.PIPE,
-                env=fronts.environment(front.run_dir.parents[1]),
+                env=cli_process.environment(front.run_dir.parents[1]),
             )
         _, errors = await asyncio.wait_for(client.communicate(), DEADLINE_S)
         assert (client.returncode, errors) == (0, b"")
@@ -83,7 +83,7 @@ async def test_attach_in_line_mode_ends_at_the_end_of_redirected_input(kind, scr
 
 @pytest.mark.parametrize("victim", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
 async def test_nothing_outlives_sigkill_without_a_parent_death_signal(victim):
-    async with fronts.faulty_headless_run() as front:
+    async with cli_process.faulty_headless_run() as front:
         os.kill({"front": front.pid, "supervisor": front.supervisor, "zygote": front.zygote}[victim], signal.SIGKILL)
         await front.assert_no_leftovers()
 
@@ -101,7 +101,7 @@ def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path)
 @needs_tmux
 @pytest.mark.parametrize("how", ["desk", "lines", "SIGHUP ignored"])
 def test_drill_resumes_after_its_terminal_is_lost(how, scratch):
-    test_lost_drill.test_drill_resumes_in_another_terminal(how, scratch)
+    test_drill_resume.test_drill_resumes_in_another_terminal(how, scratch)
 
 
 @pytest.mark.timeout(900)

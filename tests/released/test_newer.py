@@ -14,13 +14,13 @@ import pytest
 
 from cluster.core.kv.image import IMAGE_VERSION
 from cluster.net.framing import HEADER_BYTES
-from cluster.session import recorded
+from cluster.session import recording_format
 from cluster.session.playback import Recording
 from cluster.sim import repro
 from cluster.storage import snapshot_files, wal
 from scenarios.drill import history
 from scenarios.records import version as run_version
-from scenarios.verdict.judging import last_runs
+from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, unpacked
 from tui.cli import run
 
@@ -41,7 +41,7 @@ def test_newer_recording_is_rejected(command: str, tmp_path: Path, capsys: pytes
     file = tmp_path / "future.flt"
     file.write_bytes((FIRST / "recording-1.flt").read_bytes().replace(b"RECORDING 1\n", b"RECORDING 2\n", 1))
     assert run([command, str(file)]) == 2
-    assert str(file) in assert_rejected(capsys, recorded.VERSION)
+    assert str(file) in assert_rejected(capsys, recording_format.VERSION)
 
 
 @pytest.mark.parametrize("command", [("replay",), ("sim", "--repro")])
@@ -177,5 +177,5 @@ def test_corrupt_frame_is_not_mistaken_for_a_newer_event(damaged: object, tmp_pa
 
 def test_no_two_types_are_one_flipped_bit_apart() -> None:
     """Otherwise a new type could not be distinguished from a corrupted one."""
-    for names in (recorded.MESSAGES, recorded.EVENTS):
-        assert not [pair for pair in combinations(sorted(names), 2) if recorded.one_bit_apart(*pair)]
+    for names in (recording_format.MESSAGES, recording_format.EVENTS):
+        assert not [pair for pair in combinations(sorted(names), 2) if recording_format.one_bit_apart(*pair)]

@@ -8,11 +8,11 @@ import pytest
 
 from cluster.commands import parse_script
 from scenarios.drill import effects
-from scenarios.verdict.judging import last_runs
+from scenarios.verdict.verdicts import last_runs
 from tests.released.samples import FIRST, SECOND, copied, unpacked
 from tui.cli import run
-from tui.cli.places import drills_home
 from tui.cli.replay import open_playback
+from tui.cli.user_paths import drills_home
 
 EARLY_DRILL = Path(__file__).with_name("f4d9b20") / "drill-1.json"
 

@@ -5,7 +5,7 @@ The next `lost_answers` writes take effect but raise `OutcomeUnknown`.
 
 from __future__ import annotations
 
-from cluster.backends.etcd.port import Deleted, Page, PutResult, TxnResult
+from cluster.backends.etcd.interface import Deleted, Page, PutResult, TxnResult
 from cluster.core.errors import OutcomeUnknown
 from cluster.core.kv import span
 from cluster.core.kv.ops import (

@@ -20,15 +20,15 @@ from scenarios.catalog import load, load_specs
 from scenarios.drill.scoring import SERVED_MIN
 from scenarios.model import Metamorphic
 from scenarios.records import Records
-from scenarios.verdict.figures import evaluate_metric, replay_alerts
-from scenarios.verdict.judging import VERDICT, digests, judge, verify
+from scenarios.verdict.metrics import evaluate_metric, replay_alerts
 from scenarios.verdict.report import check_case, compare_pair
+from scenarios.verdict.verdicts import VERDICT, digests, judge, verify
 from scenarios.watch.demo import due_captions, headline_number
+from scenarios.watch.description import load_updates
 from scenarios.watch.fold import fold_all
-from scenarios.watch.opening import load_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.real_runs import RealRuns
-from tests.scenarios.touched import rechained, tampered_versions
+from tests.scenarios.tampering import rechained, tampered_versions
 
 QUICK_S = 60.0
 VARIANTS = ("broken", "canonical")

@@ -12,7 +12,7 @@ import pytest
 
 from scenarios.card.links import Link, plan_proxies
 from scenarios.records import Records
-from scenarios.verdict.judging import read_verdict
+from scenarios.verdict.verdicts import read_verdict
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -12,15 +12,15 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load, load_specs
-from scenarios.drill.deeds import parse_action
+from scenarios.drill.actions import parse_action
 from scenarios.drill.effects import Effects, Measurement
 from scenarios.drill.history import score_and_save
-from scenarios.drill.observing import RunObserver
+from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.observer import RunObserver
 from scenarios.drill.plan import plan_incident_drill
-from scenarios.drill.seen import BatchObservation, Change
 from scenarios.watch.messages import RecordLines
 from tests.scenarios.drill.test_scoring import CURE, log
-from tests.tui.golden.kept_runs import load_recorded_runs
+from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import Batch, DrillView, Page, ServiceSetting
 

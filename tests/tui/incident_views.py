@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from scenarios.catalog import entry, load
 from scenarios.records import Params
+from scenarios.watch.description import describe_run
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.opening import describe_run
 from scenarios.watch.run_view import FaultSeen, RunView
 from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView

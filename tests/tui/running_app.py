@@ -10,7 +10,7 @@ from textual.pilot import Pilot
 from cluster.telemetry.view import ClusterView
 from tests.tui.fake_session import FakeSession
 from tests.tui.sample_raft_gossip import healthy
-from tests.tui.stand_ins import STUB_SELECTORS
+from tests.tui.stub_panes import STUB_SELECTORS
 from tui.app import FaultlineApp
 from tui.state import UiState
 from tui.tools.screenshots.capture import wait_until_painted

@@ -13,15 +13,15 @@ from cluster.core.types import SECOND
 from cluster.net.framing import HEADER_BYTES
 from cluster.net.wire import CONTROL
 from cluster.session.journal import Journal
-from cluster.session.recorded import MAGIC
 from cluster.session.recording import Recording
+from cluster.session.recording_format import MAGIC
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import EventBatch, HistoryLine
 from cluster.telemetry.events import Event, Heartbeat, NodeState, PeerProgress, RumourLearned
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.happened import opened, state, up
+from tests.cluster.telemetry.sample_events import opened, state, up
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_all_panes
 
 FLIPS = 250

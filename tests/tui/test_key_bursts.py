@@ -18,7 +18,7 @@ from scenarios.watch.run_view import RunView
 from tests.marks import exhaustive_except
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
-from tests.tui.golden.kept_runs import load_recorded_runs
+from tests.tui.golden.recorded_runs import load_recorded_runs
 from tests.tui.running_app import painted, text_of
 from tests.tui.sample_raft_gossip import healthy
 from tui.app import DashboardOptions, FaultlineApp

@@ -16,8 +16,8 @@ import pytest
 from cluster.core.errors import UsageError
 from cluster.net.wire import CONTROL
 from cluster.session.playback import Playback
-from cluster.session.recorded import MAGIC, with_checksum
 from cluster.session.recording import Recording
+from cluster.session.recording_format import MAGIC, with_checksum
 from cluster.telemetry import events as e
 from cluster.telemetry.control import EventBatch, History, HistoryLine
 from tests.tui.every_screen import SIZES, peak_rss_bytes, render_playback

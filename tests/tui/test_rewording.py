@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import entry, load, load_specs
-from scenarios.verdict import judging
+from scenarios.verdict import verdicts
 from scenarios.watch.demo import headline_number
+from scenarios.watch.description import load_updates
 from scenarios.watch.fold import fold_all
-from scenarios.watch.opening import load_updates
 from scenarios.watch.run_view import RunView
 from tests.scenarios.rewording import reword, reworded_card, scramble
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
@@ -36,7 +36,7 @@ def reword_specs(monkeypatch):
 
 
 def reword_verdict(run_dir):
-    path = run_dir / judging.VERDICT
+    path = run_dir / verdicts.VERDICT
     verdict = reword(json.loads(path.read_text()), {"text", "says", "how", "alerts.name"})
     verdict["outcome"]["coverage"] = {scramble(name): met for name, met in verdict["outcome"]["coverage"].items()}
     path.write_text(json.dumps(verdict))
@@ -94,7 +94,7 @@ def test_staged_counters_keep_their_figure_and_style_when_the_spec_is_reworded(m
 def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    judging.write_verdict(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
+    verdicts.write_verdict(run_dir, verdicts.judge(load(SLUG), run_dir, 1.0))
     assert marked_rows(load(SLUG).card, run_dir) == [never_charged]
     reword_verdict(run_dir)
     assert marked_rows(reworded_card(SLUG), run_dir) == [never_charged]
@@ -103,8 +103,8 @@ def test_violation_marks_its_row_when_the_verdict_is_reworded(tmp_path):
 def test_verdict_without_subjects_marks_the_row_that_its_text_names(tmp_path):
     never_charged, *others = ORDERS
     run_dir = stale_lock_run(tmp_path, [charged(order, "w2") for order in others])
-    judging.write_verdict(run_dir, judging.judge(load(SLUG), run_dir, 1.0))
-    path = run_dir / judging.VERDICT
+    verdicts.write_verdict(run_dir, verdicts.judge(load(SLUG), run_dir, 1.0))
+    path = run_dir / verdicts.VERDICT
     verdict = json.loads(path.read_text())
     verdict["outcome"]["violations"]["evidence"] = [
         {"rule": "missed_charge", "records": [], "text": f"{never_charged}: never charged"}
@@ -123,7 +123,7 @@ def test_released_run_keeps_its_verdict_and_styles_after_rewording(
     run_dir = tmp_path / f"run-{side}"
     before = fold_all(RunView(), load_updates(load(SLUG).card, run_dir))
     reword_verdict(run_dir)
-    monkeypatch.setattr(judging, "load", lambda slug: replace(load(slug), card=reworded_card(slug)))
-    outcome = judging.verify(run_dir)
+    monkeypatch.setattr(verdicts, "load", lambda slug: replace(load(slug), card=reworded_card(slug)))
+    outcome = verdicts.verify(run_dir)
     assert (outcome.verdict, outcome.violations.count) == (verdict, count)
     assert styles(fold_all(RunView(), load_updates(reworded_card(SLUG), run_dir))) == styles(before)

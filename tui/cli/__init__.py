@@ -27,8 +27,8 @@ from cluster.processes.limits import describe_limit_error
 from cluster.runtime.platform import IS_WINDOWS
 from cluster.runtime.standard_streams import install_lossy_stderr, install_lossy_stdout
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, USAGE, print_error, report_internal_error
-from tui.cli.help_lines import HelpContext
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.help_wrapping import HelpContext
+from tui.cli.launcher_name import with_launcher_name
 
 EXAMPLES = """\b
 Examples:

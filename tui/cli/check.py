@@ -17,20 +17,20 @@ import msgspec
 from cluster.check.formats import FORMATS, detect_format, entries, jsonl
 from cluster.check.formats.entry import HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.line_limits import LineLimits
+from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX, check_history
 from cluster.check.initial_values import UNSTATED, parse_initial_value
-from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, STEPS_MAX, check_history
 from cluster.check.models import State
 from cluster.check.operations import MODELS, Operations, build_operations, build_operations_streaming
 from cluster.check.witness import build_witness
 from cluster.core.errors import EnvironmentFailed, UsageError
-from cluster.session.recorded import MARK
+from cluster.session.recording_format import MARK
 from cluster.text.input_files import read_input, starts_with
 from cluster.text.input_limits import HISTORY_BYTES_MAX
 from cluster.text.plaintext import TextDecodeError, decode_text, mask_controls
 from tui.cli.check_progress import Progress
 from tui.cli.check_report import build_json_report, format_details, format_verdict
 from tui.cli.exits import GOOD, UNKNOWN, USAGE, VIOLATION, print_error
-from tui.cli.witness_picture import WIDTH
+from tui.cli.witness_diagram import WIDTH
 
 EXIT = {LINEARIZABLE: GOOD, NOT_LINEARIZABLE: VIOLATION}
 _JEPSEN = b"JEPSEN"  # magic bytes of test.jepsen

@@ -6,12 +6,12 @@ import shlex
 from typing import Any
 
 from cluster.check.excerpt import observed_value
-from cluster.check.judge import HistoryResult
+from cluster.check.history_checker import HistoryResult
 from cluster.check.models import State
 from cluster.check.operations import Operations
 from cluster.check.reasons import FAILED, INITIAL, LATER, OVERWRITTEN, UNWRITTEN, Reason
 from cluster.check.witness import Witness
-from tui.cli.witness_picture import (
+from tui.cli.witness_diagram import (
     WIDTH,
     describe_operation,
     draw_witness,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from tui.cli.exits import GOOD, USAGE, print_error
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.launcher_name import with_launcher_name
 
 EPILOG = """\b
 Settings in config.toml, with their defaults:
@@ -28,7 +28,7 @@ def command() -> int:
     """Print the dashboard settings and the source of each value."""
     import os
 
-    from tui.cli.places import config_file, state_home
+    from tui.cli.user_paths import config_file, state_home
     from tui.shell.config import load_config
 
     file = config_file()

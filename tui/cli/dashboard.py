@@ -25,11 +25,11 @@ from cluster.telemetry.script.results import ScriptTracker
 from cluster.telemetry.view import ClusterView
 from cluster.text.escaping import quote_path
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, TRACEBACK_HINT, TRACEBACK_VARIABLE, wrap_for_stderr
-from tui.cli.first_rows import Splash
-from tui.cli.garbage import collect_when_idle
-from tui.cli.places import config_file, runs_home, state_home
+from tui.cli.idle_gc import collect_when_idle
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.splash import Splash
+from tui.cli.user_paths import config_file, runs_home, state_home
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.lab.state import LabState
 from tui.modes.registry import load_modes

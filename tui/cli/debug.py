@@ -16,15 +16,15 @@ from cluster.core.types import SECOND, Micros
 from cluster.sim.setup import FAULT_ALIASES, FAULTS, STEPS_DEFAULT, Setup, check_setup
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script, starts_with
-from tui.cli.debug_lines import render_svg, run_and_report
+from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.debug_live import run_live_commands
 from tui.cli.debug_screen import has_screen, show_debugger, show_live_debugger
+from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
-from tui.cli.mistakes import list_bugs_if_requested
 from tui.option_types import Duration
 
 if TYPE_CHECKING:
-    from cluster.causes.reader import ReadOnlyDebugger
+    from cluster.causes.debugger import ReadOnlyDebugger
     from cluster.session.recording import Recording
 
 _DISPLAY_NAMES = {stored: alias for alias, stored in FAULT_ALIASES.items()}
@@ -223,15 +223,15 @@ def _read_schedule(path: str) -> tuple[str, ...]:
 
 
 def _is_recording(path: str) -> bool:
-    from cluster.session.recorded import MARK
+    from cluster.session.recording_format import MARK
 
     return starts_with(path, MARK)
 
 
 def _open_recording(recording: Recording, path: str) -> ReadOnlyDebugger[Any]:
     """Load a recording into a debugger and close it. Raise `UsageError` if it has no messages."""
-    from cluster.causes.reader import ReadOnlyDebugger
-    from cluster.session.reported import load_recorded_run
+    from cluster.causes.debugger import ReadOnlyDebugger
+    from cluster.session.recorded_trace import load_recorded_run
 
     try:
         if recording.note:

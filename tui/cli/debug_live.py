@@ -12,15 +12,15 @@ from concurrent.futures import Future
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from cluster.causes.reader import Answer, WriteFile
+from cluster.causes.debugger import Answer, WriteFile
 from cluster.core.types import Micros
 from cluster.telemetry.control import LabSpec
-from tui.cli.debug_lines import render_svg, run_and_report
+from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
 
 if TYPE_CHECKING:
     from cluster.causes.recorded_run import RecordedRun
-    from cluster.session.debugging import LiveDebugger
+    from cluster.session.live_debugger import LiveDebugger
 
 T = TypeVar("T")
 
@@ -39,7 +39,7 @@ def run_live_commands(
 @contextmanager
 def _run_lab_in_thread(spec: LabSpec, write: WriteFile, for_us: Micros) -> Iterator[_BlockingDebugger]:
     """Run a lab on a background thread, so that its events are received while the prompt waits for input."""
-    from cluster.session.debugging import open_live_debugger
+    from cluster.session.live_debugger import open_live_debugger
 
     ready: Future[LiveDebugger] = Future()
     loop = asyncio.new_event_loop()

@@ -7,11 +7,11 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
-from tui.cli.debug_lines import render_svg
+from tui.cli.debug_text import render_svg
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
 
 if TYPE_CHECKING:
-    from cluster.causes.reader import ReadOnlyDebugger, WriteFile
+    from cluster.causes.debugger import ReadOnlyDebugger, WriteFile
     from cluster.core.types import Micros
     from cluster.telemetry.control import LabSpec
     from tui.modes.debugger.controller import DebuggedRun
@@ -52,7 +52,7 @@ def show_live_debugger(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
 
 
 async def _debug_live_lab(spec: LabSpec, write: WriteFile, for_us: Micros) -> int:
-    from cluster.session.debugging import open_live_debugger
+    from cluster.session.live_debugger import open_live_debugger
     from tui.modes.debugger.live_run import LiveDebugRun
 
     async with open_live_debugger(spec, write, for_us) as debugger:

@@ -11,8 +11,8 @@ import click
 
 from cluster.core.errors import UsageError
 from tui.cli.exits import GOOD, INTERRUPTED, VIOLATION
-from tui.cli.incident import RUNS, progress, runs_dir
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.incident_options import RUNS, progress, runs_dir
+from tui.cli.launcher_name import with_launcher_name
 from tui.option_types import corrected_spelling
 
 if TYPE_CHECKING:
@@ -122,7 +122,7 @@ def _card(slug: str) -> IncidentSpec:
 def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
     """Print the playlist with start times, and whether each incident has been rehearsed on this machine."""
     from scenarios.records.outcome import variant_name
-    from scenarios.verdict.judging import last_good_pair, last_runs
+    from scenarios.verdict.verdicts import last_good_pair, last_runs
     from tui.modes.demo.panes.impact import recording_label
 
     slugs = tuple(slugs)
@@ -172,7 +172,7 @@ def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
 
 
 def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:
-    from scenarios.verdict.judging import last_good_pair
+    from scenarios.verdict.verdicts import last_good_pair
 
     if missing := [slug for slug in slugs if last_good_pair(runs, slug) is None]:
         raise UsageError(

@@ -26,7 +26,7 @@ from cluster.processes.limits import RECOMMENDED_OPEN_FILES
 from cluster.runtime import extras, native
 from cluster.runtime.platform import IS_LINUX, IS_MACOS, describe_system, sync_to_device
 from tui.cli.exits import ENVIRONMENT, GOOD
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.launcher_name import with_launcher_name
 from tui.modes.incidents.time_scale import incident_scale, measure_wakeup_latency_ms
 
 FSYNC_SAMPLES = 20

@@ -17,18 +17,18 @@ from cluster.text.input_files import read_script
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX
 from tui.cli.drill_choice import DEFAULT_LEVEL, choose_incident
 from tui.cli.exits import GOOD, INTERRUPTED, UNKNOWN, VIOLATION
-from tui.cli.incident import OPTIONAL_SLUG, print_result, probe_backends, progress, run_options, runs_dir
-from tui.cli.places import drills_home, effects_home
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.incident_options import OPTIONAL_SLUG, print_result, probe_backends, progress, run_options, runs_dir
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.user_paths import drills_home, effects_home
 from tui.modes.incidents.time_scale import measure_scale, measure_uncapped_scale
 
 if TYPE_CHECKING:
     from scenarios.card.model import IncidentSpec
-    from scenarios.drill.deeds import DrillAction
+    from scenarios.drill.actions import DrillAction
     from scenarios.drill.history import SavedDrill
     from scenarios.drill.plan import Plan
     from scenarios.drill.scoring import DrillLog
-    from scenarios.drill.shift import DrillSession
+    from scenarios.drill.session import DrillSession
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 
@@ -98,8 +98,8 @@ def command(
     You are paged, investigate, mitigate and resolve. Without SLUG, the incident is not revealed until the debrief: it
     is one that is due for practice or that you have not tried yet.
     """
+    from scenarios.drill.factory import plan_drill
     from scenarios.drill.history import ClaimedCheckpoint
-    from scenarios.drill.kinds import plan_drill
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
@@ -107,7 +107,7 @@ def command(
     resumed = None
     by_hand = not script and not as_json and sys.stdin.isatty()
     if seat is not None:
-        from tui.cli.drill_seat import find_drill_for_trainee, invite_trainee, join_drill
+        from tui.cli.drill_join import find_drill_for_trainee, invite_trainee, join_drill
 
         if anything or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
@@ -153,7 +153,7 @@ def command(
 
 def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
     from cluster.commands.script import SCRIPT_LINES_MAX
-    from scenarios.drill.deeds import parse_drill_script
+    from scenarios.drill.actions import parse_drill_script
 
     name, text = read_script(script)
     for number, line in enumerate(text.splitlines(), 1):
@@ -172,9 +172,9 @@ def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAct
 def _drill_in_lines(
     options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, by_hand: bool, as_json: bool
 ) -> int:
+    from scenarios.drill.checkpoints import checkpointing
+    from scenarios.drill.factory import create_session
     from scenarios.drill.history import score_and_save
-    from scenarios.drill.kinds import create_session
-    from scenarios.drill.unfinished import checkpointing
     from tui.cli.drill_report import build_drill_json, format_drill_report
 
     card = options.card
@@ -265,8 +265,8 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
 async def _run_in_text_mode(shift: DrillSession, card: IncidentSpec, plan: Plan, *, by_hand: bool) -> DrillLog:
     """Run the drill in text mode and return its log. With `by_hand`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
-    from scenarios.drill.looking import HELP
-    from scenarios.drill.seats import serve_drill
+    from scenarios.drill.attach import serve_drill
+    from scenarios.drill.queries import HELP
     from tui.cli.input_lines import InputWatcher
     from tui.cli.wrapping import wrap_labelled
 
@@ -308,8 +308,8 @@ async def _run_in_text_mode(shift: DrillSession, card: IncidentSpec, plan: Plan,
 
 def _execute_command(line: str, shift: DrillSession, card: IncidentSpec, plan: Plan) -> list[str]:
     """Execute a line typed at the text prompt and return its output. Raise `FaultlineError` if it is rejected."""
-    from scenarios.drill.deeds import parse_action
-    from scenarios.drill.looking import run_query, split_command
+    from scenarios.drill.actions import parse_action
+    from scenarios.drill.queries import run_query, split_command
 
     if not line.strip():
         return [f"  {shift.status}"]

@@ -9,7 +9,7 @@ import time
 from typing import TYPE_CHECKING
 
 from cluster.core.errors import UsageError
-from tui.cli.places import drills_home
+from tui.cli.user_paths import drills_home
 
 if TYPE_CHECKING:
     from scenarios.card.model import IncidentSpec
@@ -23,10 +23,10 @@ def choose_incident(slug: str, family: str, seed: int | None, drawn: int, *, any
     `seed` is the `--seed` option. `drawn` is the effective seed, which is random if `seed` is None.
     """
     from scenarios.catalog import load_specs
-    from scenarios.drill.choosing import filter_by_family, pick_incident
+    from scenarios.drill.factory import load_drill_spec
     from scenarios.drill.history import load_all
-    from scenarios.drill.kinds import load_drill_spec
-    from scenarios.drill.lab.troubles import LAB
+    from scenarios.drill.lab.faults import LAB
+    from scenarios.drill.selection import filter_by_family, pick_incident
 
     if sum(map(bool, (slug, family or anything, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")

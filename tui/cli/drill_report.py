@@ -21,10 +21,10 @@ from scenarios.drill.debrief import (
 from scenarios.drill.effects import Effects, load_effects
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.impact import Impact
-from scenarios.drill.lab.troubles import LAB
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring import DrillLog
 from tui.cli.exits import GOOD, print_error
-from tui.cli.places import effects_home
+from tui.cli.user_paths import effects_home
 from tui.cli.wrapping import wrap_labelled
 from tui.widgets.drawing.spans import listed
 

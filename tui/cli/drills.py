@@ -13,8 +13,8 @@ import click
 from cluster.core.errors import UsageError
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import GOOD, USAGE, print_error
-from tui.cli.incident import JSON, print_result
-from tui.cli.places import drills_home
+from tui.cli.incident_options import JSON, print_result
+from tui.cli.user_paths import drills_home
 from tui.cli.wrapping import columns
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
     `drill --json`, or a directory of such files.
     """
     from scenarios.drill.debrief import render_postmortem
-    from scenarios.drill.kinds import load_drill_spec
+    from scenarios.drill.factory import load_drill_spec
 
     if wanted + due + again > 1 or (wanted and as_json):
         raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
@@ -84,7 +84,7 @@ def _read_drills(files: Sequence[str]) -> dict[str, SavedDrill]:
 def _rescore(drills: dict[str, SavedDrill], *, as_json: bool) -> None:
     from msgspec.structs import replace
 
-    from scenarios.drill.kinds import load_drill_spec
+    from scenarios.drill.factory import load_drill_spec
     from scenarios.drill.scoring import score_drill
     from tui.cli.drill_report import format_drill_report
 

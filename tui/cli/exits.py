@@ -21,7 +21,7 @@ _LINE_CHARS_MAX = 1_000
 def print_error(text: str, code: int) -> int:
     """Print `faultline: text` to standard error and return `code`."""
     from cluster.text.plaintext import mask_controls
-    from tui.cli.typed_commands import with_launcher_name
+    from tui.cli.launcher_name import with_launcher_name
 
     print(
         "\n".join(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.incident import JSON, RUNS, print_result, progress, runs_dir
+from tui.cli.incident_options import JSON, RUNS, print_result, progress, runs_dir
 from tui.cli.wrapping import wrap_report
 
 
@@ -18,8 +18,8 @@ def command(runs: str, as_json: bool) -> int:
     An invalid incident spec is reported, and the exit code is 2.
     """
     from scenarios.catalog import entries, errors_of_unlisted, read_all
-    from scenarios.verdict.judging import last_runs
     from scenarios.verdict.report import format_incident_list, incident_list_to_json
+    from scenarios.verdict.verdicts import last_runs
 
     known = read_all()
     found = entries(known)

@@ -29,11 +29,11 @@ from cluster.text.plaintext import mask_controls
 from tui.cli.announcer import Announcer, describe_command_results
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, UNKNOWN, USAGE
 from tui.cli.input_lines import InputLines
-from tui.cli.places import config_file, state_home
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.script_player import Steps, derive_interactive_verdict, run_script_when_ready
 from tui.cli.script_report import script_rows
 from tui.cli.summary import format_exit_summary
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.user_paths import config_file, state_home
 from tui.modes.lab.controller import CheckedCommand, check_command
 from tui.modes.lab.panes import plain_text
 from tui.modes.lab.summary import quit_sentence

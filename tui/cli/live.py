@@ -10,14 +10,14 @@ import click
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
 from cluster.commands.verbs import VERBS
-from cluster.commands.verbs.drill import NODE_STATES
+from cluster.commands.verbs.scripting import NODE_STATES
 from cluster.core.errors import UsageError
 from cluster.core.types import NODES_MAX, SECOND, Micros, NodeId
 from cluster.telemetry.control import SEED_MAX, LabSpec
 from cluster.text.input_files import read_script
+from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.damaged_log import describe_log_damage
 from tui.cli.exits import GOOD, print_error
-from tui.cli.mistakes import list_bugs_if_requested
 from tui.cli.wrapping import wrap_words
 from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
 
@@ -78,7 +78,7 @@ Exit codes:
 
 
 def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from cluster.commands.toggles import bug_settings
+    from cluster.commands.settings import bug_settings
 
     return [name for name in sorted(bug_settings()) if name.startswith(incomplete)]
 
@@ -175,9 +175,9 @@ def command(
         script = script or "-"
     _check_report(headless=headless, lines=lines, as_json=as_json, for_us=for_us)
     _check_required_options(("--damaged", damaged, "--data", data), ("--messages", messages, "--record", record))
-    from cluster.commands.toggles import bug_settings
+    from cluster.commands.settings import bug_settings
     from cluster.session.journal import check_recording_path
-    from cluster.supervisor.data import apply_stored_membership
+    from cluster.supervisor.data_dir import apply_stored_membership
     from cluster.supervisor.profiles import PROFILES, check_spec, nodes_of
 
     spec = LabSpec(

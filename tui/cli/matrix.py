@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import click
 from msgspec.structs import replace
 
-from tui.cli.incident import (
+from tui.cli.incident_options import (
     SLUG,
     SLUG_HELP,
     comparison_exit_code,
@@ -20,8 +20,8 @@ from tui.cli.incident import (
     run_options,
     runs_dir,
 )
-from tui.cli.places import effects_home
 from tui.cli.run_in_series import run_autoscaled, run_one
+from tui.cli.user_paths import effects_home
 from tui.widgets.drawing.spans import listed
 
 if TYPE_CHECKING:

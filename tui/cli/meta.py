@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from tui.cli.exits import GOOD, VIOLATION
-from tui.cli.incident import (
+from tui.cli.incident_options import (
     SLUG,
     SLUG_HELP,
     comparison_exit_code,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import click
 
 from cluster.core.errors import FaultlineError
-from tui.cli.incident import (
+from tui.cli.incident_options import (
     SLUG,
     SLUG_HELP,
     pair_exit_code,
@@ -81,9 +81,9 @@ def command(
 def _differences(card: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
     """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
     from scenarios.drill.effects import load_minimal_fix
+    from scenarios.watch.description import load_updates
     from scenarios.watch.differences import compare_runs
     from scenarios.watch.fold import fold_all
-    from scenarios.watch.opening import load_updates
     from scenarios.watch.run_view import RunView
 
     if any(outcome.verdict == "ERROR" for outcome in outcomes):

@@ -10,7 +10,7 @@ import msgspec
 
 from cluster.text.escaping import quote_path
 from tui.cli.damaged_log import describe_log_damage
-from tui.cli.typed_commands import with_launcher_name
+from tui.cli.launcher_name import with_launcher_name
 
 
 @click.command("recover")
@@ -37,8 +37,8 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     Every entry in the surviving node's log is treated as committed. Writes stored only on the lost nodes cannot be
     recovered.
     """
-    from cluster.node.recovery import recover
-    from cluster.supervisor.data import write_membership
+    from cluster.node.disaster_recovery import recover
+    from cluster.supervisor.data_dir import write_membership
     from cluster.telemetry.control import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")

@@ -15,8 +15,8 @@ import msgspec
 
 from scenarios.catalog import load
 from scenarios.records.outcome import Outcome, variant_name
-from scenarios.verdict.judging import last_good_pair
 from scenarios.verdict.report import compare_pair
+from scenarios.verdict.verdicts import last_good_pair
 from tui.modes.demo.panes.impact import recording_label
 from tui.modes.incidents.runs import IncidentRuns, Settings
 from tui.modes.incidents.view import SIDES, IncidentView

@@ -90,7 +90,7 @@ def _print_as_text(file: str) -> int:
 
 def _list_chapters(file: str, as_json: bool) -> int:
     """Print the chapters, numbered as on the dashboard's timeline."""
-    from tui.cli.incident import print_result
+    from tui.cli.incident_options import print_result
     from tui.widgets.drawing.spans import clock
 
     if Path(file).is_dir():
@@ -118,7 +118,7 @@ def _list_chapters(file: str, as_json: bool) -> int:
 def open_playback(file: str) -> Playback:
     """Open a recording, or run a repro and open its recording. Raise `UsageError` for any other file."""
     from cluster.session.playback import Playback
-    from cluster.session.recorded import MARK
+    from cluster.session.recording_format import MARK
     from cluster.sim.repro import REPRO_BYTES_MAX, decode_repro
     from tui.cli.repro_files import open_as_recording
 

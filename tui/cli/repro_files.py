@@ -6,8 +6,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from cluster.session.journal import Journal
-from cluster.session.recorded import MARK
 from cluster.session.recording import Recording
+from cluster.session.recording_format import MARK
 from cluster.sim.flight_recorder import decompress_recording
 from cluster.sim.repro import REPRO_BYTES_MAX, SIMULATOR_REVISION, Repro, decode_repro, is_same_run, try_replay
 from cluster.telemetry.check_names import display_check

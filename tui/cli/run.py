@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from cluster.core.errors import EnvironmentFailed, UsageError
-from tui.cli.incident import (
+from tui.cli.incident_options import (
     SLUG,
     SLUG_HELP,
     VariantChoice,

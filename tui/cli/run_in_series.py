@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from cluster.core.errors import EnvironmentFailed
-from tui.cli.incident import progress
+from tui.cli.incident_options import progress
 from tui.modes.incidents.time_scale import measure_scale, retry_scale, scale_notice
 
 if TYPE_CHECKING:

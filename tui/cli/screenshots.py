@@ -107,7 +107,7 @@ def _capture_incident(shot: IncidentShot, runs: Path, out: Path) -> None:
 
 
 async def _capture_drill(runs: Path, out: Path) -> None:
-    from scenarios.drill.kinds import load_drill_spec
+    from scenarios.drill.factory import load_drill_spec
     from tui.modes.drill.run import REPORT_PERIOD_S, DrillOptions, DrillRun
     from tui.tools.screenshots.capture import capture_dashboard
     from tui.tools.screenshots.svg import write
@@ -221,7 +221,7 @@ def _record(run: Run, path: Path) -> None:
 def _views(path: Path, shots: list[Shot]) -> dict[str, ClusterView]:
     """Return the view for each shot by name, omitting shots whose state never occurs in the recording."""
     from cluster.session.playback import Recording
-    from tui.tools.screenshots.moments import view_when
+    from tui.tools.screenshots.conditions import view_when
 
     with contextlib.closing(Recording(str(path))) as recording:
         views = {

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from cluster.core.errors import UsageError
-from tui.cli.incident import JSON, SLUG, SLUG_HELP, print_result
+from tui.cli.incident_options import JSON, SLUG, SLUG_HELP, print_result
 from tui.cli.wrapping import wrap_report
 
 

@@ -20,7 +20,7 @@ from typing import Any
 import click
 import msgspec
 
-from cluster.commands import toggles
+from cluster.commands import settings
 from cluster.commands.script import ScriptLine
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
@@ -32,12 +32,12 @@ from cluster.sweep.seeds import Engine, Totals, build_report, process_pool_engin
 from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.input_files import read_script
+from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.exits import ENVIRONMENT, GOOD, INTERRUPTED, print_error
-from tui.cli.mistakes import list_bugs_if_requested
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.output_files import write_atomically
 from tui.cli.script_report import format_rows, script_rows
 from tui.cli.sim_repro import replay_repro
-from tui.cli.typed_commands import with_launcher_name
 from tui.option_types import NumberRange, corrected_spelling
 
 EPILOG = """\b
@@ -170,7 +170,7 @@ def command(
         return replay_repro(repro, range(seeds[0], seeds[1] + 1), Path(out), as_json=as_json)
     default_faults = "none" if script else "all"
     default_steps = 1 if script else STEPS_DEFAULT
-    known = toggles.bug_settings()
+    known = settings.bug_settings()
     template = Setup(
         seed=0,
         nodes=nodes,

@@ -18,9 +18,9 @@ from cluster.telemetry.check_names import display_check
 from cluster.text.escaping import quote_path
 from cluster.text.plaintext import mask_controls
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION, print_error
+from tui.cli.launcher_name import with_launcher_name
 from tui.cli.output_files import write_atomically
 from tui.cli.repro_files import describe_divergence, has_usable_recording, load_repro
-from tui.cli.typed_commands import with_launcher_name
 
 
 class _Finding(msgspec.Struct, frozen=True):

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from tui.cli.incident import JSON, exit_code, print_result
+from tui.cli.incident_options import JSON, exit_code, print_result
 from tui.cli.wrapping import wrap_report
 
 
@@ -19,8 +19,8 @@ def command(run_dir: Path, as_json: bool) -> int:
     The verdict is ERROR if a record was changed, removed or reordered.
     """
     from cluster.processes.rundir import absolute
-    from scenarios.verdict.judging import verify
     from scenarios.verdict.report import format_run
+    from scenarios.verdict.verdicts import verify
 
     outcome = verify(absolute(run_dir))
     print_result(outcome, lambda: wrap_report(format_run(outcome)), as_json=as_json)

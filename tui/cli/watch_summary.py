@@ -14,7 +14,7 @@ from scenarios.records.outcome import Outcome, variant_name
 from scenarios.verdict.report import compare_pair, format_pair, format_run
 from scenarios.watch.run_view import RunView
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN
-from tui.cli.incident import comparison_exit_code, exit_code, pair_exit_code
+from tui.cli.incident_options import comparison_exit_code, exit_code, pair_exit_code
 from tui.modes.incidents.runs import ENDED, build_incident_card
 from tui.modes.incidents.view import SIDES
 

@@ -19,7 +19,7 @@ from textual.color import Color
 from textual.strip import Strip
 from textual.theme import Theme
 
-from cluster.commands.spelling import match_name
+from cluster.commands.normalization import match_name
 from cluster.core.errors import UsageError
 from tui.state import Row
 

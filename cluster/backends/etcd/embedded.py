@@ -20,8 +20,8 @@ from typing import Any
 import msgspec
 
 from cluster.backends.address import ETCD
+from cluster.backends.etcd.interface import Refused
 from cluster.backends.etcd.policy import build_policy
-from cluster.backends.etcd.port import Refused
 from cluster.backends.etcd.raft_client import RaftKv, format_node_url
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.clock.lab_clock import LabClock

@@ -19,8 +19,7 @@ from typing import Any, cast
 from aetcd import rpc
 
 from cluster.backends.address import ETCD, parse_urls
-from cluster.backends.etcd.members import Members, resolve_members
-from cluster.backends.etcd.port import (
+from cluster.backends.etcd.interface import (
     LINEARIZABLE,
     SERIALIZABLE,
     Compare,
@@ -36,6 +35,7 @@ from cluster.backends.etcd.port import (
     TxnResult,
     TxnStep,
 )
+from cluster.backends.etcd.members import Members, resolve_members
 from cluster.backends.reachability import RESPONSE_TIMEOUT_S
 from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.kv import span

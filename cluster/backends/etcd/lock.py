@@ -8,7 +8,7 @@ Invariants:
 
 from __future__ import annotations
 
-from cluster.backends.etcd.port import Compare, Kv, Put, PutResult, Refused
+from cluster.backends.etcd.interface import Compare, Kv, Put, PutResult, Refused
 from cluster.core.errors import OutcomeUnknown
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.backends.etcd.port import Kv
+from cluster.backends.etcd.interface import Kv
 from cluster.backends.etcd.raft_client import ATTEMPT_MS, RaftKv
 from cluster.core.types import Rng
 

@@ -17,7 +17,7 @@ from typing import Any
 
 import msgspec
 
-from cluster.commands.toggles import setting_sections, with_setting
+from cluster.commands.settings import setting_sections, with_setting
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy

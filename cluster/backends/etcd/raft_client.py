@@ -11,10 +11,9 @@ import asyncio
 from collections.abc import Iterable
 from urllib.parse import urlsplit
 
-from cluster.backends.etcd.port import PutResult, Refused, TxnResult
+from cluster.backends.etcd.interface import PutResult, Refused, TxnResult
 from cluster.core.errors import OutcomeUnknown, UsageError
 from cluster.core.kv import span
-from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import (
     COMPACTED,
     FUTURE,
@@ -40,8 +39,9 @@ from cluster.core.kv.ops import (
     Txn,
     TxnStep,
 )
+from cluster.core.kv.validation import validation_error
 from cluster.core.types import MS, Rng
-from cluster.workload.route import Router
+from cluster.workload.router import Router
 from cluster.workload.run_clock import now_us
 
 # The timeout of one read attempt, so that an isolated node cannot use up the time in which others could respond.

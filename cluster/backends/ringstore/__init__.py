@@ -1,1 +1,1 @@
-"""The ring store backend: runs `cluster.core.store_node` as processes with real disks, sockets and link faults."""
+"""The ring store backend: runs `cluster.core.ringstore_node` as processes with real disks, sockets and link faults."""

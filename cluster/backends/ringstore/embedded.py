@@ -33,7 +33,7 @@ from cluster.backends.ringstore.protocol import (
 )
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.core.policy import Policy
-from cluster.core.ringstore.levels import ALL, ONE
+from cluster.core.ringstore.consistency import ALL, ONE
 from cluster.core.ringstore.messages import Read
 from cluster.core.types import MS, SECOND, NodeId
 from cluster.faults.plan import FaultPlan, LinkFault, compose

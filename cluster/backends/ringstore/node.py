@@ -33,14 +33,14 @@ from cluster.core.ringstore.ready import (
     Tick,
     Trace,
 )
-from cluster.core.store_node import RingStoreNode, RingStoreNodeEffect, RingStoreNodeInput
+from cluster.core.ringstore_node import RingStoreNode, RingStoreNodeEffect, RingStoreNodeInput
 from cluster.core.types import Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan
 from cluster.net.wire import Proof
-from cluster.node.complaints import WarningLog
 from cluster.node.fault_shim import FaultShim
 from cluster.node.listener import Identity
 from cluster.node.transport import Transport
+from cluster.node.warning_log import WarningLog
 from cluster.workload.run_clock import now_us, wall_us
 
 INBOX_MAX = 8_192

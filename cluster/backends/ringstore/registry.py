@@ -11,9 +11,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
+from cluster.backends.etcd.interface import Refused
 from cluster.backends.etcd.lock import KvLock
 from cluster.backends.etcd.open_client import open_urls
-from cluster.backends.etcd.port import Refused
 from cluster.backends.ringstore.protocol import Registry
 from cluster.core.errors import EnvironmentFailed, OutcomeUnknown
 from cluster.core.types import NodeId, Rng

@@ -14,10 +14,10 @@ from typing import Any
 
 import msgspec
 
-from cluster.check.formats.alike import parse_uniform_prefix, split_chunks
 from cluster.check.formats.edn import BLANK, DEPTH_MAX, NUMBER_TOO_LONG, RECORD_TOO_LONG, edn_text
 from cluster.check.formats.entry import COMMENT, HistoryEntry, Malformed, SkipReasons
 from cluster.check.formats.records import RecordParser
+from cluster.check.formats.uniform_jsonl import parse_uniform_prefix, split_chunks
 from cluster.core.errors import UNDECODABLE
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.history_json import to_json_record

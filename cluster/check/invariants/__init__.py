@@ -7,20 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from cluster.check.invariants.commit_never_falls import MonotonicCommit
-from cluster.check.invariants.committed_entries_stay import CommitDurability
+from cluster.check.invariants.check_quorum import CheckQuorum
+from cluster.check.invariants.commit_durability import CommitDurability
 from cluster.check.invariants.election_safety import ElectionSafety
 from cluster.check.invariants.leader_append_only import LeaderAppendOnly
 from cluster.check.invariants.leader_completeness import LeaderCompleteness
-from cluster.check.invariants.leaders_are_heard import CheckQuorum
 from cluster.check.invariants.log_matching import LogMatching
 from cluster.check.invariants.log_order import LogOrder
 from cluster.check.invariants.monitor import Handler, Monitor
-from cluster.check.invariants.quorums_overlap import QuorumOverlap
-from cluster.check.invariants.reads_are_fresh import NoStaleReads
+from cluster.check.invariants.monotonic_commit import MonotonicCommit
+from cluster.check.invariants.monotonic_term import MonotonicTerm
+from cluster.check.invariants.no_stale_reads import NoStaleReads
+from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
+from cluster.check.invariants.quorum_overlap import QuorumOverlap
 from cluster.check.invariants.state_machine_safety import StateMachineSafety
-from cluster.check.invariants.term_never_falls import MonotonicTerm
-from cluster.check.invariants.terms_begin_with_leave import PreVoteQuorum
 from cluster.check.invariants.vote_once import VoteOnce
 from cluster.check.violation import CheckStatus, Violation
 from cluster.core.types import Role

@@ -5,20 +5,20 @@ Invariant: the parser accepts only the verbs listed here, and each verb's exampl
 
 from __future__ import annotations
 
-from cluster.commands.spelling import normalize_characters
+from cluster.commands.normalization import normalize_characters
 from cluster.commands.verb import Verb
 from cluster.commands.verbs import (
     data,
     debugging,
-    drill,
-    group,
+    incident,
     keep,
     lab_time,
     machine,
+    membership,
     network,
-    of_runs,
     processes,
     repair,
+    scripting,
     settings,
 )
 
@@ -30,15 +30,15 @@ VERBS: tuple[Verb, ...] = (
     *lab_time.VERBS,
     *keep.VERBS,
     *debugging.VERBS,
-    *group.VERBS,
+    *membership.VERBS,
     *data.VERBS,
     *settings.VERBS,
-    *drill.VERBS,
+    *scripting.VERBS,
 )
 BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in VERBS}
 BY_SPELLING: dict[str, Verb] = {spelling: verb for verb in VERBS for spelling in verb.spellings}
 # Available only in an incident run.
-RUN_VERBS: tuple[Verb, ...] = of_runs.VERBS
+RUN_VERBS: tuple[Verb, ...] = incident.VERBS
 RUN_BY_NAME: dict[str, Verb] = {verb.verb: verb for verb in RUN_VERBS}
 # Words that can precede a verb, each followed by one argument: `at 3`, `before 700`, `every 5s for 1min`.
 _PREFIXES = ("at", "before", "every", "for")

@@ -14,9 +14,9 @@ from itertools import pairwise
 import msgspec
 
 from cluster.core.errors import UNDECODABLE, NewerFormat, ProtocolError
-from cluster.core.kv.limits import SESSION_WINDOW
 from cluster.core.kv.ops import KeyValue, Reply
 from cluster.core.kv.sessions import Session, reply_chars
+from cluster.core.kv.validation import SESSION_WINDOW
 from cluster.core.types import Micros
 
 IMAGE_VERSION = 1

@@ -16,7 +16,6 @@ from cluster.core.errors import UNDECODABLE, InvariantViolation
 from cluster.core.kv import image
 from cluster.core.kv.keyspace import REPLY_CHARS_MAX, STORE_CHARS_MAX, Keyspace
 from cluster.core.kv.leases import LEASES_MAX
-from cluster.core.kv.limits import validation_error
 from cluster.core.kv.ops import (
     COMPACTED,
     FUTURE,
@@ -51,6 +50,7 @@ from cluster.core.kv.ops import (
 )
 from cluster.core.kv.sessions import Session, Sessions
 from cluster.core.kv.txn import transact
+from cluster.core.kv.validation import validation_error
 from cluster.core.types import KEY_BYTES_MAX, Micros
 
 LEASE_KEYS_SHOWN = 1_000

@@ -16,7 +16,6 @@ import msgspec
 
 from cluster.core.policy import RaftPolicy
 from cluster.core.raft import lease
-from cluster.core.raft.changes import advance_change, check_request, on_change
 from cluster.core.raft.election import on_election_timeout, on_request_vote, on_timeout_now, on_vote_response
 from cluster.core.raft.in_flight import HeldMessage, LeadershipTransfer
 from cluster.core.raft.log import Log
@@ -51,6 +50,7 @@ from cluster.core.raft.ready import (
     TransferLeadership,
 )
 from cluster.core.raft.reasons import RoleReason
+from cluster.core.raft.reconfiguration import advance_change, check_request, on_change
 from cluster.core.raft.replication import (
     advance_commit,
     advance_transfer,

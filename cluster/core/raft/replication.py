@@ -22,8 +22,8 @@ from cluster.core.raft.progress import Progress
 from cluster.core.raft.ready import MembershipChanged, Truncated
 from cluster.core.raft.reasons import RoleReason
 from cluster.core.raft.roles import RoleEvent
+from cluster.core.raft.snapshot_sender import request_snapshot_progress, send_snapshot_chunks
 from cluster.core.raft.state import RaftState
-from cluster.core.raft.streaming import request_snapshot_progress, send_snapshot_chunks
 from cluster.core.raft.terms import record_leader_contact
 from cluster.core.raft.wire_text import NOT_LEADER
 from cluster.core.types import Micros, NodeId, Role

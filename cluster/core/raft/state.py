@@ -16,15 +16,15 @@ from cluster.core.policy import RaftPolicy
 from cluster.core.raft.descriptions import describe_role_change
 from cluster.core.raft.in_flight import DeferredMessage, IncomingSnapshot, LeadershipTransfer
 from cluster.core.raft.log import Log
-from cluster.core.raft.mailbox import WriteTracker
 from cluster.core.raft.membership import ConfigurationHistory, Membership, decode_membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, RaftMessage, Snapshot
 from cluster.core.raft.progress import Progress
 from cluster.core.raft.quorum import Halves, committed_index, held_by_majority
-from cluster.core.raft.reads import ReadIndexQueue
+from cluster.core.raft.read_index import ReadIndexQueue
 from cluster.core.raft.ready import Ready, RoleChanged
 from cluster.core.raft.reasons import RoleReason, VoteReason, VoteRule
 from cluster.core.raft.roles import RoleEvent, role_after
+from cluster.core.raft.write_tracker import WriteTracker
 from cluster.core.types import MS, Micros, NodeId, Rng, Role, sorted_by_number
 
 _kind = attrgetter("kind")

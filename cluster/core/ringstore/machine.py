@@ -13,8 +13,8 @@ from typing import Any
 
 from cluster.core.policy import RingstorePolicy
 from cluster.core.ringstore.cells import Row
+from cluster.core.ringstore.consistency import LEVELS
 from cluster.core.ringstore.hints import Hints
-from cluster.core.ringstore.levels import LEVELS
 from cluster.core.ringstore.messages import (
     Applied,
     DifferingRows,

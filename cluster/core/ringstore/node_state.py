@@ -18,7 +18,7 @@ from cluster.core.ringstore.messages import Message, Reply
 from cluster.core.ringstore.placement import Placement, token_of
 from cluster.core.ringstore.ready import Hint, Persist, Send, SendReply, StoreEffect, Trace
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring, merge_ring
-from cluster.core.ringstore.stamps import WALL, TimestampGenerator
+from cluster.core.ringstore.timestamps import WALL, TimestampGenerator
 from cluster.core.types import Micros, NodeId, Rng
 
 NEVER_US: Micros = 1 << 62

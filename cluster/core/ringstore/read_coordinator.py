@@ -17,7 +17,7 @@ from __future__ import annotations
 import msgspec
 
 from cluster.core.ringstore.cells import EMPTY, Cell, Row, digest, merge_rows, newer_cells
-from cluster.core.ringstore.levels import EACH_QUORUM, LOCAL_QUORUM, ONE, RequiredResponses, required_responses
+from cluster.core.ringstore.consistency import EACH_QUORUM, LOCAL_QUORUM, ONE, RequiredResponses, required_responses
 from cluster.core.ringstore.messages import Fetch, Fetched, Mutate, Read, Reply
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.types import NodeId

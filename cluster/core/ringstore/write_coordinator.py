@@ -12,8 +12,8 @@ from __future__ import annotations
 import msgspec
 
 from cluster.core.ringstore.cells import Cell
+from cluster.core.ringstore.consistency import RequiredResponses, required_responses
 from cluster.core.ringstore.hints import Hints
-from cluster.core.ringstore.levels import RequiredResponses, required_responses
 from cluster.core.ringstore.messages import Mutate, Reply, Write
 from cluster.core.ringstore.node_state import NodeState
 from cluster.core.ringstore.placement import Replicas

@@ -14,8 +14,8 @@ from cluster.commands.roster import Roster
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.durations import format_duration
 from cluster.telemetry.roster import leader_of, observers
-from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import ClusterView
 from cluster.telemetry.violations import ViolationDetail
 

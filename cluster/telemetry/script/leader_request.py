@@ -12,8 +12,8 @@ from cluster.commands import model
 from cluster.core.raft.membership import Membership
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.durations import format_duration
 from cluster.telemetry.roster import leader_of
-from cluster.telemetry.times import format_duration
 from cluster.telemetry.view import ClusterView
 
 # For leader requests, `put` and `get`.

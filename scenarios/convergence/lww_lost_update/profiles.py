@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.backends.etcd.port import Compare, Kv, Put
+from cluster.backends.etcd.interface import Compare, Kv, Put
 from cluster.core.ringstore.cells import Cell
-from cluster.core.ringstore.levels import LOCAL_QUORUM, QUORUM
+from cluster.core.ringstore.consistency import LOCAL_QUORUM, QUORUM
 from cluster.core.ringstore.messages import Reply
 from scenarios.kit.store import Store
 

@@ -21,7 +21,7 @@ from __future__ import annotations
 import asyncio
 from functools import partial
 
-from cluster.core.ringstore.stamps import NTP
+from cluster.core.ringstore.timestamps import NTP
 from cluster.workload.run_clock import wall_us
 from scenarios.convergence.lww_lost_update.profiles import Profiles
 from scenarios.convergence.lww_lost_update.timeserver import sync_clock

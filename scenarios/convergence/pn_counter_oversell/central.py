@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from cluster.backends.etcd.port import Compare, Kv, Put
+from cluster.backends.etcd.interface import Compare, Kv, Put
 
 
 class RaftInventory:

@@ -12,7 +12,7 @@ from typing import Any
 
 from redis.exceptions import RedisError
 
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import OutcomeUnknown
 

@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any, Protocol
 
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.convergence.pn_counter_oversell.book import ShopDatabase
 from scenarios.convergence.pn_counter_oversell.central import RaftInventory

@@ -23,16 +23,16 @@ from cluster.session.live import LiveSession
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.deeds import DrillAction
+from scenarios.drill.actions import DrillAction
 from scenarios.drill.driver import Answer
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
-from scenarios.drill.lab.alarms import LabAlertMonitor
-from scenarios.drill.lab.observing import LabObserver
-from scenarios.drill.lab.troubles import NO, NODES, pick_fault
+from scenarios.drill.lab.alerts import LabAlertMonitor
+from scenarios.drill.lab.faults import NO, NODES, pick_fault
+from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import BatchResult, last_diagnosis
-from scenarios.drill.seen import BatchObservation
 from scenarios.records.outcome import AlertFired
 
 READY_WITHIN_S = 20.0

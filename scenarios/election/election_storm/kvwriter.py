@@ -18,7 +18,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from cluster.backends.etcd.port import Kv, Refused
+from cluster.backends.etcd.interface import Kv, Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process

@@ -14,8 +14,8 @@ from itertools import pairwise
 import msgspec
 
 from cluster.check.formats.entry import HistoryEntry, Malformed
-from cluster.check.judge import LINEARIZABLE, KeyViolation
-from cluster.check.judge import check_history as judge_operations
+from cluster.check.history_checker import LINEARIZABLE, KeyViolation
+from cluster.check.history_checker import check_history as judge_operations
 from cluster.check.operations import Operations, build_operations
 from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, RecordsBroken
 

@@ -8,7 +8,7 @@ The caller chooses how safe each operation is:
 
 from __future__ import annotations
 
-from scenarios.kit.on_redis import EXTEND, RELEASE, OwnedRedisKeys
+from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 
 PREFIX = "hold:"
 _LEASE_PREFIX = "alive:"

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
+from cluster.backends.etcd.interface import Kv
 from cluster.backends.etcd.lock import KvLock
-from cluster.backends.etcd.port import Kv
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 

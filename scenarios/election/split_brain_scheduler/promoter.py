@@ -24,7 +24,7 @@ from urllib.parse import urlsplit
 from redis.exceptions import RedisError
 
 from cluster.backends.redis.client import RedisClient
-from cluster.core.detect.verdicts import FailureDetector
+from cluster.core.detect.detector import FailureDetector
 from cluster.core.errors import FaultlineError
 from cluster.core.policy import DetectPolicy
 from cluster.core.types import MS

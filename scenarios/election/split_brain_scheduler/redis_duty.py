@@ -16,7 +16,7 @@ from redis.exceptions import RedisError
 
 from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import FaultlineError
-from scenarios.kit.on_redis import EXTEND, RELEASE
+from scenarios.kit.redis_keys import EXTEND, RELEASE
 from scenarios.kit.redis_lock import ACQUIRE
 
 # Timeout per server: long enough for a busy machine, but short compared with the lock TTL.

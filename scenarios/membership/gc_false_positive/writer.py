@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import asyncio
 
-from cluster.core.ringstore.levels import ONE
+from cluster.core.ringstore.consistency import ONE
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 

@@ -18,7 +18,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from cluster.core.ringstore.levels import ALL, QUORUM
+from cluster.core.ringstore.consistency import ALL, QUORUM
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 

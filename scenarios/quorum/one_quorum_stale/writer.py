@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import asyncio
 
-from cluster.core.ringstore.levels import ALL
+from cluster.core.ringstore.consistency import ALL
 from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 

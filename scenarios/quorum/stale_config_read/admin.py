@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process

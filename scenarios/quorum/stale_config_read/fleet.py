@@ -15,7 +15,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from cluster.backends.etcd.port import LINEARIZABLE, SERIALIZABLE, KeyValue, Refused
+from cluster.backends.etcd.interface import LINEARIZABLE, SERIALIZABLE, KeyValue, Refused
 from cluster.core.kv.ops import LEASE
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process

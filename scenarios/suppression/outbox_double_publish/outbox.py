@@ -14,11 +14,11 @@ from typing import Any
 
 import msgspec
 
-from scenarios.kit import telling
+from scenarios.kit import ledger_outbox
 from scenarios.kit.database import open_db, transaction
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.ledger_outbox import Entry
 from scenarios.kit.process import Process
-from scenarios.kit.telling import Entry
 
 _SCHEMA = (
     "CREATE TABLE IF NOT EXISTS orders (id TEXT PRIMARY KEY, body TEXT NOT NULL, event TEXT UNIQUE NOT NULL)",
@@ -40,11 +40,11 @@ class Outbox:
     """The database that the order service and the relay share. Each method is one transaction."""
 
     def __init__(self, path: Path) -> None:
-        self._db = open_db(path, telling.SCHEMA, *_SCHEMA)
+        self._db = open_db(path, ledger_outbox.SCHEMA, *_SCHEMA)
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.open_ledger(process, self._db)
+        return await ledger_outbox.open_ledger(process, self._db)
 
     def place(self, order: str, body: dict[str, Any], event: str) -> Entry:
         """Store an order and its event. Return a "placed" entry, or a "known" entry with the existing event."""
@@ -52,7 +52,7 @@ class Outbox:
         with transaction(self._db):
             if self._db.execute("INSERT OR IGNORE INTO orders VALUES (?, ?, ?)", (order, text, event)).rowcount:
                 self._db.execute("INSERT INTO outbox (event, body, published) VALUES (?, ?, 0)", (event, text))
-                return telling.insert_entry(self._db, "placed", {"order": order, "event": event, **body})
+                return ledger_outbox.insert_entry(self._db, "placed", {"order": order, "event": event, **body})
             existing_event = self._db.execute("SELECT event FROM orders WHERE id = ?", (order,)).fetchone()[0]
             return Entry("known", {"order": order, "event": existing_event})
 

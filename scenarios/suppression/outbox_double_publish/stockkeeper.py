@@ -25,12 +25,12 @@ from typing import Any
 
 import msgspec
 
-from scenarios.kit import telling
+from scenarios.kit import ledger_outbox
 from scenarios.kit.bus import Delivery, open_bus
 from scenarios.kit.database import open_db, transaction
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.ledger_outbox import Entry
 from scenarios.kit.process import Process
-from scenarios.kit.telling import Entry
 from scenarios.suppression.outbox_double_publish.relay import TOPIC
 
 _SCHEMA = (
@@ -68,14 +68,14 @@ class Stock:
     """The stock level and the keys (event IDs or payload hashes) of processed events, in SQLite or in memory."""
 
     def __init__(self, path: Path, units: int, *, by_payload: bool = False, in_memory: bool = False) -> None:
-        self._db = open_db(path, telling.SCHEMA, *_SCHEMA)
+        self._db = open_db(path, ledger_outbox.SCHEMA, *_SCHEMA)
         self._db.execute("INSERT OR IGNORE INTO stock VALUES (1, ?)", (units,))
         self._by_payload = by_payload
         self._seen: set[str] | None = set() if in_memory else None
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.open_ledger(process, self._db)
+        return await ledger_outbox.open_ledger(process, self._db)
 
     def take(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
         """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
@@ -87,7 +87,7 @@ class Stock:
                 return Entry("dropped", line)
             self._db.execute("UPDATE stock SET units = units - 1")
             left = self._db.execute("SELECT units FROM stock").fetchone()[0]
-            return telling.insert_entry(self._db, "decremented", {**line, "stock": left})
+            return ledger_outbox.insert_entry(self._db, "decremented", {**line, "stock": left})
 
     def _record_key(self, key: str) -> bool:
         """Record a key and return whether it was new. Call this inside the transaction."""

@@ -23,7 +23,7 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-from cluster.backends.etcd.port import Kv
+from cluster.backends.etcd.interface import Kv
 from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process

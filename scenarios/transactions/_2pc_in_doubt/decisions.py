@@ -16,7 +16,7 @@ from typing import Protocol
 
 import msgspec
 
-from cluster.backends.etcd.port import Compare, Kv, Put, Refused
+from cluster.backends.etcd.interface import Compare, Kv, Put, Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.lines import LineFile
 from scenarios.transactions._2pc_in_doubt.bankbook import Outcome

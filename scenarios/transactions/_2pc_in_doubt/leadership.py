@@ -17,7 +17,7 @@ import secrets
 from collections.abc import Callable
 from typing import Protocol
 
-from cluster.backends.etcd.port import Compare, Kv, Put, Refused
+from cluster.backends.etcd.interface import Compare, Kv, Put, Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.lines import now_ns
 

@@ -19,7 +19,7 @@ from typing import Any, Protocol
 
 import msgspec
 
-from cluster.backends.etcd.port import Kv, Refused
+from cluster.backends.etcd.interface import Kv, Refused
 from scenarios.kit.calls import OK, Caller, OutcomeUnknown
 from scenarios.kit.process import Process
 from scenarios.lines import LineFile

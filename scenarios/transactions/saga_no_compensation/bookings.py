@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from scenarios.kit import telling
+from scenarios.kit import ledger_outbox
 from scenarios.kit.database import open_db, transaction
 from scenarios.kit.ledger import Ledger
+from scenarios.kit.ledger_outbox import Entry
 from scenarios.kit.process import Process
-from scenarios.kit.telling import Entry
 
 _SCHEMA = (
     "CREATE TABLE IF NOT EXISTS bookings"
@@ -34,12 +34,12 @@ class Bookings:
     """
 
     def __init__(self, path: Path, places: int | None = None) -> None:
-        self._db = open_db(path, _SCHEMA, telling.SCHEMA)
+        self._db = open_db(path, _SCHEMA, ledger_outbox.SCHEMA)
         self._places = places
 
     async def ledger(self, process: Process) -> Ledger:
         """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
-        return await telling.open_ledger(process, self._db)
+        return await ledger_outbox.open_ledger(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
         """Book a place. Return the ledger entry and whether the booking has a place."""
@@ -62,7 +62,7 @@ class Bookings:
             )
             if not rows:
                 return Entry("repeated", {"booking": booking})
-            return telling.insert_entry(
+            return ledger_outbox.insert_entry(
                 self._db, "cancelled", {"booking": booking, "places": [place for (place,) in rows]}
             )
 
@@ -77,7 +77,7 @@ class Bookings:
 
     def _insert(self, booking: str, state: str, place: int | None) -> Entry:
         self._db.execute("INSERT INTO bookings (booking, state, place) VALUES (?, ?, ?)", (booking, state, place))
-        return telling.insert_entry(self._db, state, {"booking": booking, "place": place})
+        return ledger_outbox.insert_entry(self._db, state, {"booking": booking, "place": place})
 
     def _state(self, booking: str) -> str | None:
         row = self._db.execute(

@@ -11,7 +11,7 @@ import asyncio
 
 import msgspec
 
-from cluster.backends.etcd.port import Compare, Kv, Put, Refused
+from cluster.backends.etcd.interface import Compare, Kv, Put, Refused
 from cluster.core.errors import FaultlineError, OutcomeUnknown
 from scenarios.transactions.saga_no_compensation.saga import FINAL_PHASES, Saga
 

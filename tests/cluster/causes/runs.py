@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.sim.turn_recorder import TurnRecorder

@@ -13,7 +13,7 @@ from cluster.causes import claims, commitment, entries
 from cluster.causes.patterns import BECOMES, EVENT_DESCRIPTIONS, MESSAGE
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.sim.setup import Setup
-from tests.cluster.causes.questioning import Tally, check_run
+from tests.cluster.causes.random_questions import Tally, check_run
 from tests.cluster.causes.verifiers import VERIFIERS, FalseClaim, verify
 
 CLAIM_TYPES = get_args(claims.Claim)

@@ -19,7 +19,7 @@ from cluster.causes.diagram import (
     count_messages,
     rows_between,
 )
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import ProcessChanged
 from cluster.telemetry.turns import (

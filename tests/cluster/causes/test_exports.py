@@ -15,7 +15,7 @@ from cluster.causes.chrome import export_chrome
 from cluster.causes.export_notes import notes_for
 from cluster.causes.mermaid import CHARACTERS_MAX, export_mermaid
 from cluster.causes.shiviz import PARSER, export_shiviz
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import LightChanged, ProcessChanged
 from cluster.telemetry.turns import GOSSIP, ExternalEvent

@@ -11,7 +11,7 @@ from cluster.causes.diagram import build_rows
 from cluster.causes.merging import TraceMerger
 from cluster.causes.recorded_run import RecordedRun
 from cluster.causes.rendering import render
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_turn
 from cluster.core.errors import ProtocolError
 from cluster.core.raft.messages import TimeoutNow
@@ -20,9 +20,9 @@ from cluster.core.types import Micros, NodeId
 from cluster.telemetry.events import FaultBegan, FreezeChanged, ProcessChanged
 from cluster.telemetry.turn_reports import LossReport, Note, decode_turn_reports, encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD, GapCause, Turn
-from tests.cluster.causes.reported import START_US, events, reports
+from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 
 MANY = len(FIELDS)
 

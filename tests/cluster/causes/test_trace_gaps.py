@@ -6,18 +6,18 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.causes import claims
-from cluster.causes.reader import NotReached, ReadOnlyDebugger
+from cluster.causes.debugger import NotReached, ReadOnlyDebugger
 from cluster.causes.recorded_run import RecordedRun
-from cluster.causes.story import Gap
+from cluster.causes.trace import Gap
 from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup
 from cluster.telemetry.events import CommandDone, ProcessChanged
-from cluster.telemetry.reports import to_telemetry_event
+from cluster.telemetry.replica_events import to_telemetry_event
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD, START, GapCause
-from tests.cluster.causes.reported import START_US, events, note_of
+from tests.cluster.causes.live_reports import START_US, events, note_of
 from tests.cluster.causes.runs import election_wins, traced_run
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 
 CALM = Setup(seed=4, nodes=3, calm=True, clients=2, faults=(), steps=2_000)
 

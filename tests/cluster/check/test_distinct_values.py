@@ -12,7 +12,7 @@ from cluster.check.operations import build_operations
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories
 from tests.cluster.check.histories import CorrectRegisters, random_history, with_distinct_writes
-from tests.cluster.check.test_judge import entries, judged
+from tests.cluster.check.test_history_checker import entries, judged
 from tests.marks import interpreted
 
 

@@ -8,17 +8,17 @@ from typing import Any
 import msgspec
 import pytest
 
-from cluster.check import judge as judging
+from cluster.check import history_checker as judging
 from cluster.check.formats import read
+from cluster.check.history_checker import HistoryResult, check_history
 from cluster.check.initial_values import UNSTATED
-from cluster.check.judge import HistoryResult, check_history
 from cluster.check.operations import build_operations
 from cluster.check.witness import build_witness
 from cluster.telemetry.control import HistoryLine
 from tests.cluster.check import histories, objects
 from tests.cluster.check.histories import random_history
 from tests.cluster.check.objects import Store
-from tests.cluster.check.test_judge import entries, places
+from tests.cluster.check.test_history_checker import entries, places
 from tests.cluster.check.test_witness import proves
 from tests.marks import exhaustive_except
 

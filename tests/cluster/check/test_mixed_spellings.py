@@ -6,7 +6,7 @@ import pytest
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import Malformed
-from cluster.check.judge import LINEARIZABLE, NOT_LINEARIZABLE, check_history
+from cluster.check.history_checker import LINEARIZABLE, NOT_LINEARIZABLE, check_history
 from cluster.check.operations import build_operations
 
 

@@ -8,14 +8,14 @@ import pytest
 
 from cluster.check.excerpt import BudgetedChecker
 from cluster.check.formats import read
-from cluster.check.judge import check_history
+from cluster.check.history_checker import check_history
+from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
 from cluster.check.operations import Operation, build_operations
-from cluster.check.orders import LinearizationGraph, LinearizationSearch
 from cluster.check.witness import Witness, build_witness
 from tests.cluster.check import objects
 from tests.cluster.check.histories import CorrectRegisters, history, random_history
 from tests.cluster.check.objects import Store
-from tests.cluster.check.test_judge import PUT_APPEND_GET, entries
+from tests.cluster.check.test_history_checker import PUT_APPEND_GET, entries
 from tests.marks import exhaustive_except
 
 

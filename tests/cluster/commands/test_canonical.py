@@ -11,11 +11,11 @@ from hypothesis import strategies as st
 from cluster.commands import model
 from cluster.commands.dialect import LAB
 from cluster.commands.grammar import parse
-from cluster.commands.toggles import validate_setting
+from cluster.commands.settings import validate_setting
 from cluster.commands.verbs import BY_NAME, RUN_BY_NAME
 from cluster.commands.words import LINE_CHARS_MAX, Word
 from cluster.core.errors import UsageError
-from tests.cluster.commands.asked import COMMANDS, RUN
+from tests.cluster.commands.strategies import COMMANDS, RUN
 
 
 def test_strategies_cover_every_command() -> None:

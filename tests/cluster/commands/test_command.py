@@ -11,7 +11,7 @@ from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.verbs.network import blocked_links_of_shape
 from cluster.core.errors import UsageError
-from tests.cluster.commands.asked import COMMANDS
+from tests.cluster.commands.strategies import COMMANDS
 
 FIVE = Roster(nodes=("n1", "n2", "n3", "n4", "n5"), voters=("n1", "n2", "n3", "n4", "n5"), leader="n3")
 FIFTY = Roster(nodes=tuple(f"n{n}" for n in range(1, 51)), voters=("n1", "n2", "n3", "n4", "n5"), leader="n3")

@@ -12,7 +12,7 @@ from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.node.recovered import RecoveredState
+from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import SegmentedLog
 from cluster.storage import segment_files, wal
 from cluster.telemetry.events import NodeReady

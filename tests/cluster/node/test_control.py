@@ -15,7 +15,7 @@ from cluster.net import wire
 from cluster.net.framing import FrameSplitter
 from cluster.node import control as control_module
 from cluster.node.control import ControlLink, connect
-from cluster.node.failures import SupervisorUnreachable
+from cluster.node.errors import SupervisorUnreachable
 from cluster.telemetry.control import Batch, Goodbye, Hello, NodeOrder, SetPlan
 from cluster.telemetry.events import LeaderCommit, NodeState, TelemetryLost
 from tests.cluster.node.lab import Supervisor

@@ -13,7 +13,7 @@ import pytest
 
 from cluster.check.invariants import Monitors
 from cluster.core.errors import CorruptLog, NewerFormat
-from cluster.node.recovered import RecoveredState
+from cluster.node.recovered_state import RecoveredState
 from cluster.node.salvage import salvage
 from cluster.node.segments import SegmentedLog
 from cluster.storage import segment_files, wal

@@ -19,9 +19,9 @@ from cluster.core.raft.ready import Froze, Persist, Persisted, RoleChanged, Tick
 from cluster.core.types import MS, SECOND, Micros, Role
 from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.node import driver as driver_module
-from cluster.node.complaints import WarningLog
 from cluster.node.driver import Driver
 from cluster.node.fault_shim import FaultShim
+from cluster.node.warning_log import WarningLog
 from cluster.telemetry.events import ClockGap, FaultHeard, RoleTaken
 
 START: Micros = 1_000 * SECOND

@@ -12,7 +12,7 @@ from cluster.core.kv.ops import Branch, Cas, Compare, Get, KeyValue, Page, Put, 
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND
 from cluster.workload.kv_client import KeyValueClient
-from cluster.workload.route import Router
+from cluster.workload.router import Router
 from tests.cluster.node.lab import Nodes, Supervisor
 
 TRIO = ["n1", "n2", "n3"]

@@ -11,9 +11,9 @@ from cluster.core.kv.ops import Put, encode_write
 from cluster.core.kv.store import Store
 from cluster.core.raft.messages import Entry, EntryKind, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.node.failures import StorageFailed
+from cluster.node.disaster_recovery import recover
+from cluster.node.errors import StorageFailed
 from cluster.node.log_repair import repair_log
-from cluster.node.recovery import recover
 from cluster.node.salvage import salvage
 from cluster.node.segments import SegmentedLog
 from cluster.storage import segment_files, snapshot_files

@@ -14,7 +14,7 @@ from cluster.core.errors import CorruptLog, NewerFormat
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.node.failures import StorageFailed
+from cluster.node.errors import StorageFailed
 from cluster.node.segments import SegmentedLog
 from cluster.storage import snapshot_files, wal
 from cluster.storage.segment_files import SEGMENT_BYTES_FIRST

@@ -16,14 +16,14 @@ from cluster.core.raft.messages import AppendEntries, Entry, TimeoutNow
 from cluster.core.types import DATAGRAM_BYTES_MAX, FRAME_BYTES_MAX
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.net import wire
-from cluster.node import lane, listener
+from cluster.node import listener, send_queue
 from cluster.node.client_port import ClientPort
-from cluster.node.complaints import WarningLog
-from cluster.node.failures import PortUnavailable
+from cluster.node.errors import PortUnavailable
 from cluster.node.fault_shim import FaultShim
 from cluster.node.inbox import Inbox
 from cluster.node.listener import Identity
 from cluster.node.transport import Transport
+from cluster.node.warning_log import WarningLog
 from tests.cluster.node.lab import PATIENCE_S, SECRET, free_ports
 from tests.macos.probes import reset_connection
 
@@ -211,13 +211,13 @@ async def test_first_messages_to_an_unreached_peer_are_queued_and_the_rest_dropp
     ports: Ports,
 ) -> None:
     one = await ports.start("n1")
-    for term in range(lane.FIRST_MESSAGES_MAX + 2):
+    for term in range(send_queue.FIRST_MESSAGES_MAX + 2):
         one.transport.send_peer("n2", TimeoutNow(term), 0)
         one.transport.flush()
     assert one.transport.lost() == 2
     two = await ports.start("n2")
-    await two.until(lambda: len(two.heard) == lane.FIRST_MESSAGES_MAX)
-    assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(lane.FIRST_MESSAGES_MAX)]
+    await two.until(lambda: len(two.heard) == send_queue.FIRST_MESSAGES_MAX)
+    assert two.heard == [FromPeer("n1", TimeoutNow(term)) for term in range(send_queue.FIRST_MESSAGES_MAX)]
 
 
 async def test_nothing_is_queued_for_a_lost_peer(ports: Ports) -> None:
@@ -230,7 +230,7 @@ async def test_nothing_is_queued_for_a_lost_peer(ports: Ports) -> None:
 
 
 async def test_stalled_peer_costs_bounded_memory(ports: Ports, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lane, "QUEUE_BYTES_MAX", 200_000)
+    monkeypatch.setattr(send_queue, "QUEUE_BYTES_MAX", 200_000)
     one, two = await ports.start("n1"), await ports.start("n2")
     await one.linked("n2")
     await two.until(lambda: "n1" in two.transport._sessions)

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from cluster.processes.exits import LINE_CHARS_MAX, LINES_MAX, OutOfMemoryKills, describe_exit, log_size, read_log_tail
-from tests.cluster.supervisor.pretend import fake_lab
+from tests.cluster.supervisor.fakes import fake_lab
 
 GROUP = """\
   + Exception Group Traceback (most recent call last):

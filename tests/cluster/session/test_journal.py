@@ -14,10 +14,10 @@ from cluster.net.framing import FrameSplitter
 from cluster.net.wire import CONTROL, encode_event_frames
 from cluster.session.journal import MAGIC, HistoryFile, Journal, check_recording_path
 from cluster.session.playback import Recording
-from cluster.session.recorded import with_checksum
+from cluster.session.recording_format import with_checksum
 from cluster.telemetry.control import History, HistoryLine, TraceBatch
 from cluster.telemetry.events import Event, Heartbeat, PlanChanged
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 
 BEATS: list[Event] = [opened(), *(Heartbeat(at, at) for at in range(1, 1_000))]
 

@@ -20,9 +20,9 @@ from cluster.session.playback import Playback, Recording
 from cluster.telemetry.control import EventBatch, History, HistoryLine, SetRate
 from cluster.telemetry.events import Event, Heartbeat, NodeEnlisted, PlanChanged
 from cluster.telemetry.fold import fold_all
-from cluster.telemetry.group_events import GroupChanged
+from cluster.telemetry.membership_events import GroupChanged
 from cluster.telemetry.view import EMPTY, LogLine
-from tests.cluster.telemetry.happened import fault, opened, process, role, state
+from tests.cluster.telemetry.sample_events import fault, opened, process, role, state
 
 EVENTS: list[Event] = [
     opened(1_000_000),

@@ -10,7 +10,7 @@ from cluster.session.search import POSITIONS_MAX
 from cluster.telemetry.chapters import SearchMatches
 from cluster.telemetry.view import LogLine
 from tests.cluster.session.test_playback import _file, _frames
-from tests.cluster.telemetry.happened import opened, process
+from tests.cluster.telemetry.sample_events import opened, process
 
 DRILL = Path(__file__).parents[2] / "tui" / "golden" / "drill.flt"
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from cluster.causes.claims import InvariantViolated
-from cluster.causes.reader import NotReached
+from cluster.causes.debugger import NotReached
 from cluster.core.errors import UsageError
 from cluster.sim.debugger import BRANCHES_MAX, Debugger
 from cluster.sim.repro import decode_repro, replay

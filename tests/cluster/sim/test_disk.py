@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from cluster.core.raft.messages import Entry, HardState
 from cluster.core.raft.ready import Persist
-from cluster.sim.dice import SeededRng
 from cluster.sim.disk import SEGMENT_BYTES, Disk
+from cluster.sim.rng import SeededRng
 
 
 class Bench:

@@ -7,7 +7,7 @@ import pytest
 from cluster.core.types import SECOND
 from cluster.sim import housekeeper
 from cluster.sim import world as world_module
-from cluster.sim.eras import generation_of_key
+from cluster.sim.hot_keys import generation_of_key
 from cluster.sim.housekeeper import GENERATIONS_KEPT, HOUSEKEEPING_INTERVAL_US
 from cluster.sim.setup import Setup
 from cluster.sim.world import World

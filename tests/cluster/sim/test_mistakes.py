@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.commands.toggles import bug_settings
+from cluster.commands.settings import bug_settings
 from cluster.core.types import MS
 from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run

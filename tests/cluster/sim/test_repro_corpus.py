@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.toggles import bug_settings
+from cluster.commands.settings import bug_settings
 from cluster.core.raft import descriptions
 from cluster.sim.repro import decode_repro, replay
 from cluster.sim.run import run

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from cluster.core.raft import election
+from cluster.session.recorded_trace import load_recorded_run
 from cluster.session.recording import Recording
-from cluster.session.reported import load_recorded_run
+from cluster.sim.branch import Branch
 from cluster.sim.flight_recorder import RECORDING_BYTES_MAX, decompress_recording, record_run
-from cluster.sim.future import Branch
 from cluster.sim.repro import SIMULATOR_REVISION, build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from cluster.commands.toggles import bug_settings
+from cluster.commands.settings import bug_settings
 from cluster.sim.run import Outcome, build_outcome, run
 from cluster.sim.setup import Setup
 from cluster.sim.stepped_run import SteppedRun

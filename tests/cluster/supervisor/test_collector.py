@@ -14,9 +14,9 @@ from cluster.supervisor.control_connection import ControlConnection
 from cluster.supervisor.nodes import NodeConnection
 from cluster.telemetry.control import Batch, BreakpointReached, Hello, ResumeNodes, SetBreakpoints
 from cluster.telemetry.events import NodeComplaint, NodeEvent, NodeState, RumourLearned, TermRun
-from tests.cluster.supervisor.pretend import FakeLab, fake_lab
-from tests.cluster.supervisor.test_seats import FakeConnection
-from tests.cluster.telemetry.happened import role, state
+from tests.cluster.supervisor.fakes import FakeLab, fake_lab
+from tests.cluster.supervisor.test_attach import FakeConnection
+from tests.cluster.telemetry.sample_events import role, state
 
 
 def greeted(lab: FakeLab, hello: Hello) -> object:

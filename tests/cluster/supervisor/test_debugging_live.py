@@ -15,7 +15,7 @@ from cluster.causes.diagram import HELD
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy
 from cluster.core.types import SECOND
-from cluster.session.debugging import LiveDebugger, open_live_debugger
+from cluster.session.live_debugger import LiveDebugger, open_live_debugger
 from cluster.supervisor.profiles import PROFILES
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, Event, RoleTaken

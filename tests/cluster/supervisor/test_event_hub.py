@@ -8,7 +8,7 @@ import pytest
 
 from cluster.supervisor.event_hub import EventHub
 from cluster.telemetry.events import Event, Heartbeat
-from tests.cluster.telemetry.happened import opened, process
+from tests.cluster.telemetry.sample_events import opened, process
 
 
 def test_event_emitted_by_a_listener_is_delivered_after_the_pending_ones() -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.causes.merging import TraceMerger
 from cluster.causes.rendering import render
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_turn
 from cluster.clock.monotonic import now_us
 from cluster.telemetry.control import LabSpec, TraceBatch

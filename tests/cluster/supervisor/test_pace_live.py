@@ -7,8 +7,8 @@ import pytest
 from cluster.core.types import MS, SECOND, Micros, NodeId
 from cluster.telemetry.control import LabSpec
 from cluster.telemetry.events import ClockGap, NodeState, RoleTaken, Verdict
+from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.roster import leader_of
-from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView
 from tests.cluster.supervisor.labs import Labs, Listener, standing
 

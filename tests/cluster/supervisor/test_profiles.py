@@ -7,7 +7,7 @@ from itertools import pairwise
 import msgspec
 import pytest
 
-from cluster.commands.toggles import bug_settings, bugs_in
+from cluster.commands.settings import bug_settings, bugs_in
 from cluster.core.errors import UsageError
 from cluster.core.policy import Policy, RaftPolicy
 from cluster.supervisor.process import with_seed

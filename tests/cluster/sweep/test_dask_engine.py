@@ -22,7 +22,7 @@ from cluster.sim.setup import Setup
 from cluster.sweep.dask_engine import SCHEME, cluster_engine
 from cluster.sweep.seeds import Totals, sweep
 from tests.architecture.source import CHECKOUT
-from tests.e2e.fronts import faultline
+from tests.e2e.cli_process import faultline
 
 SEEDS = 120
 SMALL = Setup(seed=0, steps=1_500)

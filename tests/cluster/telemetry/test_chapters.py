@@ -9,7 +9,7 @@ from cluster.faults.plan import FaultPlan
 from cluster.telemetry import events as e
 from cluster.telemetry.chapters import ChapterEventFilter, Outline, build_outline
 from cluster.telemetry.command_outcome import CommandOutcome
-from tests.cluster.telemetry.happened import fault, light, opened, ops, process, role, up
+from tests.cluster.telemetry.sample_events import fault, light, opened, ops, process, role, up
 
 MS = 1_000
 BEGUN = [opened(SECOND), *up(at_us=SECOND + MS), role("n1", "leader", 1, 2 * SECOND)]

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.happened import opened, role, up
+from tests.cluster.telemetry.sample_events import opened, role, up
 
 ELECTIONS = [
     role("n1", "leader", 1, 100),

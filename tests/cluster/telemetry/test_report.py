@@ -11,7 +11,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.report import VERDICTS_REPORTED_MAX, VIOLATIONS_REPORTED_MAX, Reporter
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.happened import NODES, fault, light, opened, ops, process, ready, role, state, up
+from tests.cluster.telemetry.sample_events import NODES, fault, light, opened, ops, process, ready, role, state, up
 
 
 def _reporter(*events: e.Event) -> Reporter:

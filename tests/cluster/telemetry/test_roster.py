@@ -10,7 +10,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import build_roster, leader_of
 from cluster.telemetry.view import EMPTY, ClusterView
-from tests.cluster.telemetry.happened import fault, opened, process, role, state, up
+from tests.cluster.telemetry.sample_events import fault, opened, process, role, state, up
 
 
 def _view(*events: e.Event) -> ClusterView:

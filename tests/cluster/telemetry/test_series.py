@@ -7,7 +7,7 @@ import pytest
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import EMPTY, SAMPLE_US, Sample
-from tests.cluster.telemetry.happened import opened, ops, process, role, state, up
+from tests.cluster.telemetry.sample_events import opened, ops, process, role, state, up
 
 HALF = SAMPLE_US
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 import pytest
 
 from cluster.workload.connection import Connection
-from tests.cluster.workload.shop import SECRET, FakeNode
+from tests.cluster.workload.fake_node import SECRET, FakeNode
 
 
 @pytest.fixture

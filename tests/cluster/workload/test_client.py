@@ -24,10 +24,10 @@ from cluster.telemetry.control import (
 from cluster.workload import client as client_module
 from cluster.workload import kv_client as kv_module
 from cluster.workload.client import Client
+from cluster.workload.control_link import SupervisorLink
 from cluster.workload.kv_client import KeyValueClient
-from cluster.workload.link import SupervisorLink
 from cluster.workload.operation_chooser import ChosenOperation
-from cluster.workload.route import Router
+from cluster.workload.router import Router
 
 
 class FakeLink:

@@ -14,7 +14,7 @@ from cluster.net import wire
 from cluster.node import client_port
 from cluster.workload.connection import Connection
 from tests.cluster.node.lab import poll_until
-from tests.cluster.workload.shop import SECRET, FakeNode
+from tests.cluster.workload.fake_node import SECRET, FakeNode
 
 
 async def test_pipelined_requests_get_their_own_responses(shop: FakeNode, client: Connection) -> None:

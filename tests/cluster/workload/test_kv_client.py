@@ -30,8 +30,8 @@ from cluster.core.kv.ops import (
 from cluster.core.policy import ClientPolicy
 from cluster.core.types import MS, SECOND
 from cluster.workload.kv_client import KeyValueClient, LeaseLost, WatchEnded
-from cluster.workload.route import Router
-from tests.cluster.workload.shop import SECRET, FakeNode
+from cluster.workload.router import Router
+from tests.cluster.workload.fake_node import SECRET, FakeNode
 
 SAFE, BLIND = ClientPolicy(attempts=3), ClientPolicy(retry_without_session=True)
 PUT = Put("k", "v")

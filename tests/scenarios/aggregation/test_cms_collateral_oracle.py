@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import judged, run_dir
+from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.run_dirs import write_ending, write_lines
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 Lines = list[dict[str, Any]]
 CALLERS = [

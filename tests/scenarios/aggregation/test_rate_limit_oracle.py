@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import judged, run_dir
+from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.run_dirs import write_ending
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 SHARES = [{"gateway": f"gw{number}", "mallory": 999, "carol": 80} for number in range(1, 6)]
 SECOND = 1_000_000_000

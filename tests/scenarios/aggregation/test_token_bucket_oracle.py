@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import judged, run_dir
+from scenarios.verdict.verdicts import Outcome
 from tests.scenarios.run_dirs import write_ending, write_lines
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 USERS = [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 SECOND = 1_000_000_000 / 6  # one report second, in real nanoseconds

@@ -12,9 +12,9 @@ from collections import Counter
 from pathlib import Path
 
 from scenarios.catalog import load_specs
+from tests.scenarios.chaos.case_runner import run_until_injected
 from tests.scenarios.chaos.cases import KINDS, Case, sample_case
-from tests.scenarios.chaos.complaints import find_problems
-from tests.scenarios.chaos.playing import run_until_injected
+from tests.scenarios.chaos.checks import find_problems
 
 AT_ONCE = 2
 

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from scenarios.card.model import IncidentSpec
 from scenarios.catalog import load_specs
+from tests.scenarios.chaos.case_runner import run_case, run_until_injected
 from tests.scenarios.chaos.cases import Case, sample_case
-from tests.scenarios.chaos.complaints import find_problems
-from tests.scenarios.chaos.playing import run_case, run_until_injected
+from tests.scenarios.chaos.checks import find_problems
 from tests.scenarios.real_runs import RealRuns
 
 pytestmark = [pytest.mark.processes, pytest.mark.timeout(600)]

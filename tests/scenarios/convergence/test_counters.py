@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
-from tests.scenarios.convergence.shop_plays import (
+from tests.scenarios.convergence.counter_traces import (
     REPLICAS,
     TRACES,
     TWO_REPLICA_TRACES,

@@ -11,7 +11,7 @@ import msgspec
 from scenarios.convergence.gossip_storm import client, node, rollout
 from scenarios.lines import now_ns
 from tests.scenarios.convergence.members import CANONICAL
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 
 NODES = 5
 TIMES = {"first_ms": 300, "every_ms": 40, "look_ms": 50, "at_most_ms": 20_000}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.hand_made import judged, run_dir
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 USERS = [{"user": "ann"}, {"user": "bob"}]
 FAULTS = [{"do": "skew", "target": "america", "mono_ns": 100}, {"do": "slow", "target": "db1 | db4", "mono_ns": 200}]

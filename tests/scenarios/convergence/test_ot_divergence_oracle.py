@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from scenarios.records.outcome import Outcome
-from tests.scenarios.hand_made import judged, run_dir
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 WORKLOAD = [
     {"by": "draft", "do": "insert", "word": "one"},

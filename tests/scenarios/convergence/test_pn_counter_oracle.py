@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from scenarios.records.outcome import Outcome
-from tests.scenarios.hand_made import Lines, judged, run_dir
+from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
 SHOPS = ("europe", "america")
 WORKLOAD = [

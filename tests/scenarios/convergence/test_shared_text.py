@@ -17,9 +17,9 @@ from scenarios.convergence.ot_divergence.play import workload
 from scenarios.kit.calls import Caller
 from scenarios.kit.history import History
 from scenarios.kit.process import Process
-from tests.scenarios.hand_made import judged, run_dir
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 from tests.scenarios.run_dirs import write_lines
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 WORDS = workload(random.Random(1))
 ARGS = {"workload": WORDS, "begins_ms": 0, "every_ms": 0}

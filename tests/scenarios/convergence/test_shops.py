@@ -9,7 +9,7 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import OutcomeUnknown
 from scenarios.convergence.pn_counter_oversell import shop, warehouse
@@ -19,7 +19,7 @@ from scenarios.convergence.pn_counter_oversell.shop import SHOPS, SOLD_OUT
 from scenarios.kit.calls import OK, Caller
 from scenarios.kit.process import Process
 from scenarios.records import Records
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 from tests.scenarios.memory_kv import MemoryKv
 
 TOGGLES = {"local_check": "on", "rights_transfer": "on", "tells": "state", "saves": "each_sale", "reclaim": "never"}

@@ -8,14 +8,14 @@ from itertools import count
 from pathlib import Path
 
 from scenarios.card.model import IncidentSpec
+from scenarios.drill.actions import DrillAction
 from scenarios.drill.alerting import AlertMonitor
 from scenarios.drill.console import Console
-from scenarios.drill.deeds import DrillAction
 from scenarios.drill.incident_driver import IncidentDriver
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import BatchResult
-from scenarios.drill.shift import DrillSession
+from scenarios.drill.session import DrillSession
 
 
 class FakeDriver(IncidentDriver):

@@ -8,8 +8,8 @@ from itertools import count
 import pytest
 
 from scenarios.catalog import load
-from scenarios.drill import shift
-from scenarios.drill.kinds import plan_drill
+from scenarios.drill import session
+from scenarios.drill.factory import plan_drill
 from tests.scenarios.drill.fakes import LoadSampledSession
 
 CARD = load("stale-lock-holder").card
@@ -28,7 +28,7 @@ CARD = load("stale-lock-holder").card
 async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     pace: Callable[[int], float], scale: float, busy: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(shift, "LOAD_SAMPLE_INTERVAL_S", 0.0)
+    monkeypatch.setattr(session, "LOAD_SAMPLE_INTERVAL_S", 0.0)
     drill = LoadSampledSession(CARD, plan_drill(CARD, 7, 2, 3), scale=scale)
     samples = count(1)
     drill.required_scale = lambda: pace(next(samples))

@@ -22,8 +22,8 @@ from scenarios.drill.effects import (
 )
 from scenarios.drill.impact import Impact
 from scenarios.records import Records
-from scenarios.verdict.figures import evaluate_metric
-from tests.scenarios.hand_made import run_dir
+from scenarios.verdict.metrics import evaluate_metric
+from tests.scenarios.synthetic_runs import run_dir
 
 SHIPPED_WITH = [found for card in load_specs() if (found := load_shipped(card.slug)) is not None]
 UNTOUCHED = Measurement((), "FAIL", 10, 1.0)

@@ -6,8 +6,8 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load
-from scenarios.drill.deeds import DrillAction
-from scenarios.drill.kinds import plan_drill
+from scenarios.drill.actions import DrillAction
+from scenarios.drill.factory import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 

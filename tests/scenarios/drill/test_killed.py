@@ -15,9 +15,9 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load
+from scenarios.drill.checkpoints import checkpointing
+from scenarios.drill.factory import plan_drill
 from scenarios.drill.history import load_all
-from scenarios.drill.kinds import plan_drill
-from scenarios.drill.unfinished import checkpointing
 from tests.cluster.supervisor.labs import ProcessWatcher, children_of, parent_of
 from tests.scenarios.drill.fakes import FakeSession
 from tests.scenarios.faultline_runs import ROOT, faultline

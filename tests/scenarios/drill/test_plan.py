@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load, load_specs
-from scenarios.drill.deeds import DrillAction
+from scenarios.drill.actions import DrillAction
 from scenarios.drill.plan import FALSE_ALARM_TEXT, LEVELS, Plan, Release, plan_incident_drill
 from tests.marks import exhaustive_except
 from tests.scenarios.drill.fakes import FakeSession

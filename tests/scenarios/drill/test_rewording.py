@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load, load_specs
 from scenarios.drill import history, plan
+from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
 from scenarios.drill.debrief import why_not
-from scenarios.drill.deeds import InvalidAction, parse_action, parse_drill_script
-from scenarios.drill.kinds import plan_drill
-from scenarios.drill.lab import troubles
+from scenarios.drill.factory import plan_drill
+from scenarios.drill.lab import faults
 from scenarios.drill.plan import Choice
 from scenarios.drill.scoring import score_drill
 from tests.scenarios.rewording import card_from, reword, reworded_card, scramble, spec_of
@@ -32,14 +32,14 @@ def reworded_drill(slug, seed, level, monkeypatch):
     """Return the spec and the plan of a drill after every answer of every incident was reworded."""
     false_alarm = replace(plan.FALSE_ALARM, text="Reworded")
     monkeypatch.setattr(plan, "FALSE_ALARM", false_alarm)
-    monkeypatch.setattr(troubles, "FALSE_ALARM", false_alarm)
-    if slug != troubles.LAB:
+    monkeypatch.setattr(faults, "FALSE_ALARM", false_alarm)
+    if slug != faults.LAB:
         return reworded_card(slug), plan.plan_incident_drill(
             reworded_card(slug), [reworded_card(card.slug) for card in load_specs()], seed, level
         )
-    for name, kind in list(troubles.KINDS.items()):
-        monkeypatch.setitem(troubles.KINDS, name, replace(kind, one=scramble(kind.one), many=scramble(kind.many)))
-    return troubles.build_spec(seed), troubles.plan_lab_drill(seed, level)
+    for name, kind in list(faults.KINDS.items()):
+        monkeypatch.setitem(faults.KINDS, name, replace(kind, one=scramble(kind.one), many=scramble(kind.many)))
+    return faults.build_spec(seed), faults.plan_lab_drill(seed, level)
 
 
 def read_reworded(document, folder, change):

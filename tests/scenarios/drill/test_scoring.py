@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.card.model import IncidentSpec
 from scenarios.card.view import KINDS
 from scenarios.catalog import load, load_specs
-from scenarios.drill.deeds import DrillAction, visible_processes
+from scenarios.drill.actions import DrillAction, visible_processes
 from scenarios.drill.plan import Batch, Plan
 from scenarios.drill.scoring import HINT_COST, ActionRecord, BatchResult, DrillLog, Score, describe_batch, score_drill
 from scenarios.records.outcome import AlertFired

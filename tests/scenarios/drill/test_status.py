@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from scenarios.catalog import load
-from scenarios.drill.deeds import parse_action, parse_drill_script
-from scenarios.drill.kinds import plan_drill
+from scenarios.drill.actions import parse_action, parse_drill_script
+from scenarios.drill.factory import plan_drill
 from scenarios.records.outcome import AlertFired
 from tests.scenarios.drill.fakes import FakeSession
 from tui.cli.drill import _execute_command

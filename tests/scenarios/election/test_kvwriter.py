@@ -6,7 +6,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-from cluster.backends.etcd.port import KeyValue, Refused
+from cluster.backends.etcd.interface import KeyValue, Refused
 from cluster.core.errors import OutcomeUnknown
 from scenarios.election.election_storm.kvwriter import Writer
 from scenarios.kit.history import History

@@ -9,7 +9,7 @@ from typing import Any, cast
 from scenarios.election.stale_lock_holder.payworker import Worker
 from scenarios.kit.calls import OK, Answer, Caller
 from scenarios.kit.process import Process
-from tests.scenarios.lived import FakeProcess
+from tests.scenarios.fake_process import FakeProcess
 
 ORDERS = [{"id": f"order-{number}", "cents": 1} for number in range(3)]
 

@@ -16,7 +16,7 @@ from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter
 from scenarios.kit.process import Process
 from scenarios.kit.traffic import PIPELINE_SIZE, Traffic, split_into_pipelines
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 
 
 class Member(FakeProcess):

@@ -13,7 +13,7 @@ from cluster.backends.redis import embedded
 from cluster.backends.redis.client import RedisClient
 from scenarios.kit import keydump
 from scenarios.kit.process import Process
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 
 pytestmark = pytest.mark.processes
 

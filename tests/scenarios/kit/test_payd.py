@@ -14,7 +14,7 @@ from scenarios.kit.calls import MISMATCH, OK, STALE
 from scenarios.kit.payd import Payd, open_payd
 from scenarios.kit.process import Process
 from scenarios.records import Records
-from tests.scenarios.lived import FakeProcess, Over, SimulatedCrash
+from tests.scenarios.fake_process import FakeProcess, Over, SimulatedCrash
 
 CHARGE = {"payment": "p-1", "cents": 100, "caller": "checkout", "request": 1}
 FENCED = {"order": "o-1", "cents": 100, "caller": "w1", "request": 1}

@@ -10,7 +10,7 @@ from scenarios.kit.calls import CONFLICT, MISMATCH, OK, Caller, serve
 from scenarios.kit.process import Process
 from scenarios.kit.requester import Requester
 from scenarios.records import Records
-from tests.scenarios.lived import FakeProcess, Over
+from tests.scenarios.fake_process import FakeProcess, Over
 
 ARGS: dict[str, Any] = {
     "server": "payd",

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.hand_made import judged, run_dir
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 S = 1_000_000_000
 NODES = [f"db{number}" for number in range(1, 7)]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.hand_made import judged, run_dir
+from tests.scenarios.synthetic_runs import judged, run_dir
 
 CUT = [
     {"step": 0, "do": "cut", "target": "db1 db2 db3 | db4 db5 db6", "mono_ns": 1_000},

@@ -10,8 +10,8 @@ import pytest
 
 from cluster.clock import lab_clock
 from cluster.clock.lab_clock import LabClockWriter
-from cluster.processes.children import ShutdownResult
 from cluster.processes.exits import describe_exit
+from cluster.processes.owner import ShutdownResult
 from cluster.processes.zygote import Continued, Report, Stopped
 from scenarios.lines import LineFile
 from scenarios.process_messages import Acting

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from scenarios.catalog import load
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import Lines, judged, run_dir
+from scenarios.verdict.verdicts import Outcome
+from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
 INTENTS = load("idempotency-key-collision").play.workload(random.Random(7))
 LOST = [f"landlord-{number:02}" for number in (8, 10, 12, 14, 16, 18)]

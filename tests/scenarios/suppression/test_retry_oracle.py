@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import Lines, judged, run_dir
+from scenarios.verdict.verdicts import Outcome
+from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
 PAYMENTS = [f"p-{number:02}" for number in range(1, 41)]
 EATEN = [f"p-{number:02}" for number in range(3, 40, 4)]

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 
 from scenarios.catalog import load
-from scenarios.verdict.judging import Outcome
-from tests.scenarios.hand_made import Lines, judged, run_dir
+from scenarios.verdict.verdicts import Outcome
+from tests.scenarios.synthetic_runs import Lines, judged, run_dir
 
 STEPS = load("double-refund").play.workload(random.Random(7))
 DYING = (4, 9, 14)  # the service crashes after the refunds of these steps

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.backends.etcd.port import Kv
+from cluster.backends.etcd.interface import Kv
 from cluster.backends.etcd.raft_client import RaftKv
 from scenarios.transactions.saga_no_compensation.bookings import Bookings
 from scenarios.transactions.saga_no_compensation.saga import (

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from scenarios.catalog import load
-from scenarios.verdict.judging import Outcome, judge
+from scenarios.verdict.verdicts import Outcome, judge
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
 BOOKINGS = [f"booking-{i:02}" for i in range(1, 21)]  # eighteen rooms and two refusals

@@ -10,7 +10,7 @@ from scenarios.catalog import load
 from scenarios.watch.demo import current_caption, headline_number
 from scenarios.watch.run_view import FaultSeen, RunView
 from tests.scenarios.watch.test_differences import BROKEN, CANONICAL
-from tests.tui.golden.kept_runs import incidents_at, load_recorded_runs
+from tests.tui.golden.recorded_runs import incidents_at, load_recorded_runs
 
 
 def _demo() -> Demo:

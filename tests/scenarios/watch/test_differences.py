@@ -11,7 +11,7 @@ from scenarios.records.outcome import Outcome, Violations
 from scenarios.watch.differences import Change, Row, Texts, Value, bad_in_both_runs, compare_runs, format_cell
 from scenarios.watch.messages import RunDescription
 from scenarios.watch.run_view import Cell, RunView
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 
 VIEW = View(
     title="orders",

@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 from scenarios.card.view import Column, Window
 from scenarios.catalog import load
 from scenarios.records import Params
+from scenarios.watch.description import describe_run, load_updates
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunUpdate
-from scenarios.watch.opening import describe_run, load_updates
 from scenarios.watch.run_view import (
     BEAT_NS,
     BEATS_MAX,

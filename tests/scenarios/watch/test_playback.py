@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from scenarios.watch.fold import fold_all
 from scenarios.watch.playback import Playback
 from scenarios.watch.run_view import RunView
-from tests.tui.golden.kept_runs import load_recorded_runs
+from tests.tui.golden.recorded_runs import load_recorded_runs
 
 STEP_NS = 100_000_000
 

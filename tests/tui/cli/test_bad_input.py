@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given, settings
 from msgspec.structs import replace
 
-from cluster.session.recorded import MAGIC
+from cluster.session.recording_format import MAGIC
 from cluster.text.input_limits import DRILL_LINE_CHARS_MAX, MIB
 from scenarios.catalog import load
 from scenarios.drill.debrief import render_postmortem
@@ -22,7 +22,7 @@ from tests.cluster.text.test_escaping import HOSTILE_TEXT, MARKDOWN, controls_in
 from tests.scenarios.drill.test_history import drill
 from tui.cli import faultline, run
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.places import config_file, effects_home
+from tui.cli.user_paths import config_file, effects_home
 from tui.option_types import Duration
 
 ATTACK = "\x1b]0;title\x07\x9b31m\u202e\n# heading <img src=x> [link](x.html) **bold** a|b"

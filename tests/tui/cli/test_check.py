@@ -12,7 +12,7 @@ from cluster.session.journal import HistoryFile, Journal
 from cluster.telemetry.control import RESET, HistoryLine
 from cluster.telemetry.events import Heartbeat
 from tests.cluster.check.objects import Store, text
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 from tests.marks import exhaustive_except
 from tui.cli import check as check_command
 from tui.cli import run

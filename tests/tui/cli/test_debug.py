@@ -22,9 +22,9 @@ from cluster.sim.repro import build_repro, encode_repro
 from cluster.sim.run import run as play
 from cluster.sim.setup import Setup
 from cluster.telemetry.control import TraceBatch
-from tests.cluster.causes.reported import START_US, events, reports
+from tests.cluster.causes.live_reports import START_US, events, reports
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 from tui.cli import run
 from tui.modes.debugger.panes.diagram import HEADING_INTERVAL
 

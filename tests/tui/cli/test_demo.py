@@ -12,8 +12,8 @@ import pytest
 from scenarios.catalog import load
 from scenarios.records import Params
 from scenarios.records.outcome import Outcome, Violations
+from scenarios.watch.description import describe_run
 from scenarios.watch.messages import GO, RecordLines, RunFinished, RunUpdate
-from scenarios.watch.opening import describe_run
 from scenarios.watch.request import RunRequest
 from tui.cli import run
 from tui.cli.demo import PLAYLIST, build_playlist
@@ -140,6 +140,6 @@ def test_recorded_demo_requires_saved_pairs(
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == USAGE
     said = capsys.readouterr().err
     assert "no recorded pair of stale-lock-holder, election-storm: run faultline demo --rehearse --only" in said
-    monkeypatch.setattr("scenarios.verdict.judging.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
+    monkeypatch.setattr("scenarios.verdict.verdicts.last_good_pair", lambda _runs, _slug: (tmp_path, tmp_path))
     # With the pairs present, only the terminal is missing.
     assert run(["demo", "--recorded", "--only", "2,4", "--runs", str(tmp_path)]) == ENVIRONMENT

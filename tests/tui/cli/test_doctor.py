@@ -10,7 +10,7 @@ import pytest
 
 from cluster.core.errors import EnvironmentFailed
 from cluster.runtime import extras
-from tui.cli import doctor, incident, run
+from tui.cli import doctor, incident_options, run
 from tui.cli.exits import USAGE
 from tui.tools import compiler
 
@@ -68,7 +68,7 @@ def test_without_a_home_runs_are_kept_beside_the_labs(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("platformdirs.user_state_path", lambda name: Path(state))
-    kept = incident.runs_dir("")
+    kept = incident_options.runs_dir("")
     assert kept.name.endswith("-runs")
     assert kept.is_dir()
     assert list(tmp_path.iterdir()) == []

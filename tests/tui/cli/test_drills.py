@@ -20,7 +20,7 @@ from tests.scenarios.drill.test_scoring import log
 from tui.cli import run
 from tui.cli.drill_report import build_drill_json, format_drill_report
 from tui.cli.exits import GOOD, USAGE
-from tui.cli.places import drills_home
+from tui.cli.user_paths import drills_home
 
 
 @pytest.fixture(autouse=True)

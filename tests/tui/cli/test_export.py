@@ -10,7 +10,7 @@ import pytest
 from cluster.faults.plan import FaultPlan, LinkFault
 from cluster.session.journal import Journal
 from cluster.telemetry.events import Event, PlanChanged
-from tests.cluster.telemetry.happened import opened, state
+from tests.cluster.telemetry.sample_events import opened, state
 from tui.cli import run
 from tui.cli.exits import USAGE
 

@@ -10,11 +10,11 @@ import pytest
 
 from scenarios.catalog import load
 from scenarios.seed_rows import rows
-from scenarios.verdict.judging import judge, write_verdict
+from scenarios.verdict.verdicts import judge, write_verdict
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, USAGE, VIOLATION
-from tui.cli.incident import runs_dir
+from tui.cli.incident_options import runs_dir
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 

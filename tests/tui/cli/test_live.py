@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from cluster.commands import parse
-from cluster.commands.mistakes import INJECTED_BUGS
-from cluster.commands.toggles import bug_settings
+from cluster.commands.injected_bugs import INJECTED_BUGS
+from cluster.commands.settings import bug_settings
 from tui.cli import run
 from tui.cli.exits import GOOD, USAGE, print_error
 from tui.option_types import Duration

@@ -14,11 +14,11 @@ from scenarios.catalog import Incident
 from scenarios.drill.effects import read
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.judging import judge
+from scenarios.verdict.verdicts import judge
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD
-from tui.cli.places import effects_home
+from tui.cli.user_paths import effects_home
 
 TWICE = [charged(order, caller) for caller in ("w2", "w1") for order in ORDERS]
 CURED = [charged(order, "w2") for order in ORDERS] + [charged(order, "w1", "rejected") for order in ORDERS]

@@ -11,7 +11,7 @@ from cluster.core.kv.ops import Put, encode_write
 from cluster.core.raft.messages import Entry, EntryKind, HardState
 from cluster.core.raft.ready import Persist
 from cluster.node.segments import SegmentedLog
-from cluster.supervisor.data import apply_stored_membership
+from cluster.supervisor.data_dir import apply_stored_membership
 from cluster.telemetry.control import LabSpec
 from tui.cli import run
 

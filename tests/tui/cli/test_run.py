@@ -10,7 +10,7 @@ from cluster.backends.probe import ProbeResult
 from scenarios.catalog import Incident, load
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.judging import judge
+from scenarios.verdict.verdicts import judge
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
 from tui.cli import run
 from tui.cli.exits import USAGE
@@ -30,7 +30,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[RunOptions]:
         return outcome
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    monkeypatch.setattr("tui.cli.incident.measure_scale", lambda _: 1)
+    monkeypatch.setattr("tui.cli.incident_options.measure_scale", lambda _: 1)
     return heard
 
 
@@ -89,7 +89,7 @@ def test_cpu_heavy_incident_is_scaled_by_its_cpu_shortfall(share: float, scale: 
 def test_busy_machine_raises_the_scale_unless_it_is_given(
     asked: list[RunOptions], tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("tui.cli.incident.measure_scale", lambda _: 4)
+    monkeypatch.setattr("tui.cli.incident_options.measure_scale", lambda _: 4)
     run(["run", "2pc-in-doubt", "--runs", str(tmp_path)])
     assert "this machine is busy: running with --scale 4 (longer timeouts)" in capsys.readouterr().err
     run(["run", "2pc-in-doubt", "--scale", "1", "--runs", str(tmp_path)])

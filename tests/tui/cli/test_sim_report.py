@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 
-from cluster.sim.exercised import RunCounters
+from cluster.sim.counters import RunCounters
 from tui.cli import run
 from tui.cli.sim import format_sweep_report
 

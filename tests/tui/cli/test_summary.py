@@ -7,7 +7,7 @@ from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.report import Reporter
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.happened import fault, light, opened, ops, ready, role, state, up
+from tests.cluster.telemetry.sample_events import fault, light, opened, ops, ready, role, state, up
 from tui.cli.summary import format_exit_summary, format_lab_status, format_report
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run, write_lines
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.app import FaultlineApp
 from tui.cli import run
 from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION

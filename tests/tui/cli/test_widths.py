@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tui.cli import LazyCommandGroup, run
-from tui.cli.help_lines import rewrap_help
+from tui.cli.help_wrapping import rewrap_help
 from tui.cli.wrapping import COLUMNS_MAX, wrap_report
 
 

@@ -13,12 +13,12 @@ from scenarios.catalog import load
 from tests.tui.builders import ui_state
 from tests.tui.debug_runs import new_debug_run
 from tests.tui.drill_views import MOMENTS, FakeDrill
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.demo.state import DemoState
 from tui.modes.incidents.view import SIDES
 from tui.state import UiState
 from tui.tools.screenshots.capture import Screenshot, capture_dashboard
-from tui.tools.screenshots.moments import view_when
+from tui.tools.screenshots.conditions import view_when
 
 FOLDER = Path(__file__).parent
 STOPS = ("stale-lock-holder", "election-storm")

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from cluster.commands import parse
 from tests.tui.builders import ui_state, with_fields
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.golden.scenes import view_at
 from tests.tui.modes.lab.panes.test_log_lines import chosen
 from tui.cli import faultline

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.tui.builders import MODES
-from tests.tui.reading import joined_text, line_with, lines
+from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.faults.fault_list import KINDS
 from tui.modes.lab.panes.gossip.wave import CELLS
 from tui.shell import help_layout as help_pane

@@ -8,7 +8,7 @@ from cluster.telemetry.view import EMPTY
 from tests.marks import exhaustive_except
 from tests.tui.builders import SCREENS, ui_state
 from tests.tui.fake_session import FakePlayback, FakeSession
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.running_app import dashboard, painted
 from tests.tui.sample_raft_gossip import healthy, lab, up
 from tui.app import FaultlineApp

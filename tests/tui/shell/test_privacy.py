@@ -9,7 +9,7 @@ from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
-from tests.tui.stand_ins import PANES
+from tests.tui.stub_panes import PANES
 from tui.shell.painter import Painter
 from tui.shell.privacy import redact_paths
 from tui.state import UiState

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.watch.run_view import AskedFault
 from tests.tui.builders import running_context, ui_state
 from tests.tui.drill_views import FakeDrill
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.view import NO_DRILL

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import SECOND
 from cluster.telemetry.chapters import Chapter, LeaderSpan, Outline, Position, SearchMatches
-from tests.tui.reading import lines, style_of
+from tests.tui.row_text import lines, style_of
 from tui.state import StatusText, UiState
 from tui.widgets.drawing.spans import width_of
 from tui.widgets.replay_bar import chapter_rows, timeline_rows

@@ -11,7 +11,7 @@ from textual.theme import BUILTIN_THEMES, Theme
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
-from tests.tui.stand_ins import PANES
+from tests.tui.stub_panes import PANES
 from tui.modes.lab.panes.status import status_rows
 from tui.shell.footer import key_rows, prompt_rows
 from tui.state import PreviewLine, Prompt, Row, StatusText, UiState

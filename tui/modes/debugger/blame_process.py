@@ -12,7 +12,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.reader import Answer
+from cluster.causes.debugger import Answer
 from cluster.core.errors import EnvironmentFailed, UsageError
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup

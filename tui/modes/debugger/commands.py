@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
+from cluster.causes.pattern_parser import EVENT_NAMES
 from cluster.causes.patterns import MESSAGE
-from cluster.causes.phrases import EVENT_NAMES
 from cluster.commands import verb_at
 from cluster.commands.completion import complete
 from cluster.commands.roster import Roster
@@ -42,7 +42,7 @@ _WORDS_AFTER_VERB = {
     "break": ("off", *(f"on {word}" for word in _PATTERNS)),
     "find": _PATTERNS,
     "why": ("violation", *_PATTERNS),
-    "export": lines.FORMATS,
+    "export": debug_commands.FORMATS,
 }
 
 
@@ -50,7 +50,7 @@ def completions(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -
     """Return the completions of `text`, including the lab's fault commands."""
     verb, space, rest = text.partition(" ")
     begun = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
-    name = lines.command_name(text)
+    name = debug_commands.command_name(text)
     if begun or name not in USAGES:
         return begun or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
     return tuple(f"{verb} {word}" for word in _WORDS_AFTER_VERB.get(name, ()) if word.lower().startswith(rest.lower()))
@@ -69,7 +69,7 @@ def _verbs(living: bool) -> tuple[str, ...]:
 
 def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
-    verb = lines.command_name(text)
+    verb = debug_commands.command_name(text)
     if not verb:
         return hints(f"{', '.join(_verbs(living))}, or a fault such as crash n3 for 1s")
     if verb not in USAGES:
@@ -82,7 +82,7 @@ def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
 
 def _error_in_line(text: str) -> tuple[PreviewLine, ...]:
     try:
-        lines.parse_command(text)
+        debug_commands.parse_command(text)
     except UsageError as error:
         return (PreviewLine(str(error), "warning"),)
     return ()

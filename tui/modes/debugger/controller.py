@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Protocol
 
 from msgspec.structs import replace
 
+from cluster.causes.debug_commands import command_name
 from cluster.causes.diagram import FAULT, FOLD, DiagramRow, is_violation_row
-from cluster.causes.lines import command_name
 from cluster.core.errors import FaultlineError
 from tui.modes.debugger import commands
 from tui.modes.debugger.copy_text import text_of_message

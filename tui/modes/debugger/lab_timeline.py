@@ -14,14 +14,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
+from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import Diagram, DiagramRow, is_first_start
-from cluster.causes.reader import ReadOnlyDebugger
 from cluster.causes.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
+from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run
 from cluster.session.recording import Recording
-from cluster.session.reported import END_OF_TIME_US, load_recorded_run
 from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Event, ProcessChanged
 from cluster.telemetry.turn_reports import TurnReport, decode_turn_reports
@@ -47,8 +47,8 @@ def _reject_export(name: str, data: bytes) -> None:
 
 
 class _TraceReader(ReadOnlyDebugger[RecordedRun]):
-    def unsupported_reason(self, asked: lines.DebuggerCommand) -> str:
-        if isinstance(asked, lines.Break | lines.Drop):
+    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
+        if isinstance(asked, debug_commands.Break | debug_commands.Drop):
             return "breakpoints and dropped messages need faultline debug --live; here, f freezes and resumes the lab"
         return "this command needs a simulated run: faultline debug SEED"
 
@@ -155,7 +155,7 @@ class LabTimeline(DebugRun):
 
     async def ask(self, line: str, step: int) -> Destination | None:
         """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
-        if isinstance(lines.parse_command(line), lines.LabCommand | lines.Undo):
+        if isinstance(debug_commands.parse_command(line), debug_commands.LabCommand | debug_commands.Undo):
             self._send(line)
             return None
         return await super().ask(line, step)

@@ -14,12 +14,12 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
 from cluster.causes.diagram import Diagram
 from cluster.causes.reasons import Reason
 from cluster.core.errors import EnvironmentFailed
 from cluster.core.types import SECOND
-from cluster.session.debugging import LiveDebugger
+from cluster.session.live_debugger import LiveDebugger
 from tui.modes.debugger.run import NO_ANSWER, Destination, build_branch
 from tui.modes.debugger.view import Branch, DebugView
 
@@ -28,7 +28,7 @@ _TIME_SHARE: Final = 8  # redrawing takes at most one part in this many of the t
 STATUS_FROZEN = "live cluster: FROZEN"
 STATUS_RUNNING = "live cluster: running"
 STATUS_STOPPED = "live cluster: stopped"
-_RESUMING_COMMANDS: Final = (lines.GoTo, lines.Continue, lines.Move)
+_RESUMING_COMMANDS: Final = (debug_commands.GoTo, debug_commands.Continue, debug_commands.Move)
 
 
 class LiveDebugRun:
@@ -86,14 +86,16 @@ class LiveDebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
         """
-        asked = lines.parse_command(line)
+        asked = debug_commands.parse_command(line)
         debugger = self._debugger
         self._update_view(
             busy=line, **({"ends": True, **NO_ANSWER} if isinstance(asked, _RESUMING_COMMANDS) else {"ends": False})
         )
         try:
             async with self._busy:
-                if not isinstance(asked, (*_RESUMING_COMMANDS, lines.LabCommand, lines.Undo, lines.Drop)):
+                if not isinstance(
+                    asked, (*_RESUMING_COMMANDS, debug_commands.LabCommand, debug_commands.Undo, debug_commands.Drop)
+                ):
                     debugger.step = min(step, debugger.run.steps_available)
                 answer = await debugger.execute(line)
                 self._update_view(futures=(await asyncio.to_thread(self._build_branch),))
@@ -107,10 +109,12 @@ class LiveDebugRun:
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._update_view(
-                asked=line, answer=answer.text, reasons=answer.reasons if isinstance(asked, lines.Why) else hits
+                asked=line,
+                answer=answer.text,
+                reasons=answer.reasons if isinstance(asked, debug_commands.Why) else hits,
             )
         return (
             Destination(answer.step, next(iter(debugger.held), 0), newest)
-            if isinstance(asked, (*_RESUMING_COMMANDS, lines.LabCommand))
+            if isinstance(asked, (*_RESUMING_COMMANDS, debug_commands.LabCommand))
             else None
         )

@@ -15,9 +15,9 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
+from cluster.causes.debugger import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.diagram import HELD, Diagram, DiagramRow
-from cluster.causes.reader import Answer, DebuggableRun, ReadOnlyDebugger
 from cluster.causes.reasons import Reason
 from cluster.causes.rendering import violation_text
 from cluster.core.errors import EnvironmentFailed
@@ -90,12 +90,12 @@ class DebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
-        asked = lines.parse_command(line)
-        self._update_view(busy=line, ends=isinstance(asked, lines.Blame))
+        asked = debug_commands.parse_command(line)
+        self._update_view(busy=line, ends=isinstance(asked, debug_commands.Blame))
         try:
             async with self._debugger_lock:
                 found = None
-                if isinstance(asked, lines.Blame) and isinstance(self._debugger, Debugger):
+                if isinstance(asked, debug_commands.Blame) and isinstance(self._debugger, Debugger):
                     found = await self._blame.run(self._debugger.run.setup)
                     if found is None:
                         return None
@@ -112,31 +112,33 @@ class DebugRun:
         return self._blame.cancel()
 
     def _destination_and_answer(
-        self, line: str, asked: lines.DebuggerCommand, step: int, found: Answer | None
+        self, line: str, asked: debug_commands.DebuggerCommand, step: int, found: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
         """Execute a command and return its destination and view fields. `found` is a precomputed result, if any."""
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
-        if isinstance(asked, lines.GoTo) and asked.place.pattern is not None:
+        if isinstance(asked, debug_commands.GoTo) and asked.place.pattern is not None:
             hit = next((hit for hit in debugger.run.hits(asked.place.pattern, step) if hit.step > step), None)
             if hit is not None:
                 return Destination(hit.step, hit.message), {}
-        if isinstance(asked, lines.Drop | lines.DelayMessage) and asked.message:
+        if isinstance(asked, debug_commands.Drop | debug_commands.DelayMessage) and asked.message:
             debugger.answer(f"to m{asked.message}")  # just before its delivery
         future = debugger.run.name
         answer = debugger.answer(line) if found is None else replace(found, future=future)
-        if isinstance(asked, lines.GoTo | lines.Move | lines.Continue):
-            number = asked.place.number if isinstance(asked, lines.GoTo) and asked.place.kind == "message" else 0
+        if isinstance(asked, debug_commands.GoTo | debug_commands.Move | debug_commands.Continue):
+            number = (
+                asked.place.number if isinstance(asked, debug_commands.GoTo) and asked.place.kind == "message" else 0
+            )
             return Destination(answer.step + bool(number), number), {}
         if answer.future != future:
-            next_step = answer.step + isinstance(asked, lines.Drop | lines.DelayMessage)
+            next_step = answer.step + isinstance(asked, debug_commands.Drop | debug_commands.DelayMessage)
             return Destination(next_step, getattr(asked, "message", 0)), NO_ANSWER
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
         output: dict[str, object] = {
             "asked": line,
             "answer": text,
-            "reasons": answer.reasons if isinstance(asked, lines.Why) else hits,
+            "reasons": answer.reasons if isinstance(asked, debug_commands.Why) else hits,
         }
         return Destination(answer.step) if answer.step != step else None, output
 

@@ -13,7 +13,7 @@ from rich.style import Style
 
 from cluster.causes.diagram import build_rows, rows_between
 from cluster.causes.export import Export
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import sorted_by_number
 from cluster.text.escaping import escape_xml
 from tui.modes.debugger.panes.diagram import render_all_rows

@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.causes.diagram import DiagramRow
 from cluster.causes.reasons import Reason
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import Micros, NodeId
 from tui.state import ModeView
 

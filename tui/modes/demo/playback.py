@@ -70,8 +70,8 @@ class PairPlayback:
     async def _play(self, slug: str, pair: tuple[Path, Path], told: Collection[str], pace: float) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load
+        from scenarios.watch.description import load_updates
         from scenarios.watch.fold import fold_all
-        from scenarios.watch.opening import load_updates
         from scenarios.watch.playback import Playback
 
         card = load(slug).card

@@ -14,8 +14,8 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.deeds import command_name
-from scenarios.drill.looking import split_command
+from scenarios.drill.actions import command_name
+from scenarios.drill.queries import split_command
 from tui.modes.drill.copy_text import text_of_drill_row
 from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
 from tui.modes.drill.panes.dialog import LETTERS

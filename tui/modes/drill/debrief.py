@@ -14,7 +14,7 @@ from scenarios.drill.debrief import (
 )
 from scenarios.drill.effects import Effects
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.lab.troubles import LAB
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.scoring import HINT_COST, MAX_POINTS, PART_NAMES, BatchResult, DrillLog, format_violations
 from tui.modes.drill.view import Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
 

@@ -17,18 +17,18 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.completing import complete_line, explain_line
+from scenarios.drill.actions import parse_action
+from scenarios.drill.attach import serve_drill
+from scenarios.drill.checkpoints import checkpointing
+from scenarios.drill.completion import complete_line, explain_line
 from scenarios.drill.debrief import render_postmortem
-from scenarios.drill.deeds import parse_action
 from scenarios.drill.effects import load_effects
+from scenarios.drill.factory import create_session, load_drill_spec, plan_drill
 from scenarios.drill.history import ClaimedCheckpoint, SavedDrill, score_and_save
-from scenarios.drill.kinds import create_session, load_drill_spec, plan_drill
-from scenarios.drill.lab.troubles import LAB
+from scenarios.drill.lab.faults import LAB
 from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
-from scenarios.drill.seats import serve_drill
-from scenarios.drill.shift import DrillSession
-from scenarios.drill.unfinished import checkpointing
+from scenarios.drill.session import DrillSession
 from scenarios.run.runner import choose_seed
 from tui.modes.drill.debrief import build_debrief
 from tui.modes.drill.view import NO_DRILL, Batch, Debrief, DrillView, Hint, Page, ServiceSetting

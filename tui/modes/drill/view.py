@@ -8,7 +8,7 @@ from __future__ import annotations
 import msgspec
 
 from scenarios.drill.impact import Impact
-from scenarios.drill.seen import BatchObservation, Change
+from scenarios.drill.observations import BatchObservation, Change
 from tui.state import ModeView
 
 # The panes of the console, in tab order.

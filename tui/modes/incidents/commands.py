@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.commands import parse, verb_at
 from cluster.commands.dialect import Dialect, incident_dialect
 from cluster.commands.verbs import RUN_BY_NAME
-from cluster.commands.verbs.of_runs import ACTIONS
+from cluster.commands.verbs.incident import ACTIONS
 from cluster.core.errors import UsageError
 from scenarios.watch.messages import RunDescription
 from tui.modes.incidents.view import IncidentView

@@ -25,12 +25,12 @@ from scenarios.drill.effects import load_minimal_fix
 from scenarios.records import Records, RecordsBroken
 from scenarios.records.outcome import variant_name
 from scenarios.seed_rows import rows
-from scenarios.verdict.judging import expected_s, find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.verdict.report import report_row_sections, spec_sections
+from scenarios.verdict.verdicts import expected_s, find_counterpart, last_good_pair, last_runs, raw_line
 from scenarios.watch.client import RunSession
+from scenarios.watch.description import load_updates
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import FREEZE, GO, RESUME, CommandResponse, RunFinished, RunUpdate
-from scenarios.watch.opening import load_updates
 from scenarios.watch.request import RunOptions, RunRequest
 from scenarios.watch.run_view import RunView
 from tui.modes.incidents.time_scale import measure_scale, overload_warning, retry_scale, scale_notice

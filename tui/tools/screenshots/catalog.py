@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from cluster.core.types import SECOND, Micros
-from tui.tools.screenshots import moments
+from tui.tools.screenshots import conditions
 from tui.tools.screenshots.animation import TypedKeys
-from tui.tools.screenshots.moments import Condition
+from tui.tools.screenshots.conditions import Condition
 
 MEDIUM = (120, 36)
 SMALL = (80, 24)
@@ -82,13 +82,13 @@ RUNS = (
 )
 
 SHOTS = (
-    Shot("healthy", "calm", MEDIUM, moments.healthy),
-    Shot("cut", "cut", MEDIUM, moments.stale_leader),
-    Shot("raft", "cut", MEDIUM, moments.doomed_entries, SECOND // 2, ("2",)),
-    Shot("gossip", "faults", MEDIUM, moments.rumour_stopped_by_partition, SECOND // 2, ("3",)),
-    Shot("faults", "faults", MEDIUM, moments.many_faults, SECOND, ("6",)),
-    Shot("small", "cut", SMALL, moments.stale_leader),
-    Shot("large", "crowd", LARGE, moments.split_view, 3 * SECOND // 2),
+    Shot("healthy", "calm", MEDIUM, conditions.healthy),
+    Shot("cut", "cut", MEDIUM, conditions.stale_leader),
+    Shot("raft", "cut", MEDIUM, conditions.doomed_entries, SECOND // 2, ("2",)),
+    Shot("gossip", "faults", MEDIUM, conditions.rumour_stopped_by_partition, SECOND // 2, ("3",)),
+    Shot("faults", "faults", MEDIUM, conditions.many_faults, SECOND, ("6",)),
+    Shot("small", "cut", SMALL, conditions.stale_leader),
+    Shot("large", "crowd", LARGE, conditions.split_view, 3 * SECOND // 2),
 )
 
 

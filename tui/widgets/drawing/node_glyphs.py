@@ -6,7 +6,7 @@ Invariant: a state is shown by shape and letter, never by colour alone, in ASCII
 from __future__ import annotations
 
 from cluster.core.types import NodeId
-from cluster.telemetry.last_answer import memoize_last
+from cluster.telemetry.memoize import memoize_last
 from cluster.telemetry.quorum import current_leader
 from cluster.telemetry.view import ClusterView, NodeView
 

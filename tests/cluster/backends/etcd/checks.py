@@ -10,7 +10,7 @@ import asyncio
 import sys
 from collections.abc import Awaitable, Callable
 
-from cluster.backends.etcd.port import Compare, Deleted, DeleteRange, Kv, Page, Put, PutResult, Range, Refused
+from cluster.backends.etcd.interface import Compare, Deleted, DeleteRange, Kv, Page, Put, PutResult, Range, Refused
 
 
 async def put_get_delete(kv: Kv) -> None:

@@ -132,7 +132,7 @@ def test_dead_server_is_named_in_the_error(tmp_path: Path) -> None:
 _OUTLIVES_SERVER = """
 import asyncio, sys
 from cluster.backends.etcd.etcd_client import EtcdKv
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 
 async def main():
     kv = await EtcdKv.open(sys.argv[1:], 5_000)

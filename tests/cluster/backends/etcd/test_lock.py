@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from cluster.backends.etcd.lock import KvLock
-from tests.cluster.backends.etcd.small_store import FakeStore
+from tests.cluster.backends.etcd.fake_store import FakeStore
 
 TTL_MS = 1_000
 

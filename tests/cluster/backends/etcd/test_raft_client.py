@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.backends.etcd.port import Refused
+from cluster.backends.etcd.interface import Refused
 from cluster.backends.etcd.raft_client import RaftKv, format_node_url
 from cluster.core.errors import UsageError
 from cluster.faults.plan import LinkFault

@@ -10,7 +10,7 @@ import pytest
 
 from cluster.backends.ringstore import registry
 from cluster.backends.ringstore.protocol import Registry
-from tests.cluster.backends.etcd.small_store import FakeStore
+from tests.cluster.backends.etcd.fake_store import FakeStore
 
 ENTRY_MS = 16  # nodes poll every 2 ms
 

@@ -17,7 +17,7 @@ from cluster.core.policy import Policy, RingstorePolicy
 from cluster.core.ringstore.cells import Cell, supersedes
 from cluster.core.ringstore.messages import Read, Reply, Write
 from cluster.core.types import MS
-from cluster.sim.dice import SeededRng
+from cluster.sim.rng import SeededRng
 from tests.cluster.core.ringstore.world import WALL_0, World, members
 
 KEYS = 8

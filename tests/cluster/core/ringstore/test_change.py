@@ -13,7 +13,7 @@ import pytest
 
 from cluster.core.policy import DetectPolicy, Policy, RingstorePolicy
 from cluster.core.ringstore.messages import Read, Reply, Write
-from tests.cluster.core.ringstore import mistakes
+from tests.cluster.core.ringstore import injected_bugs
 from tests.cluster.core.ringstore.world import World, members
 
 Plant = Callable[[pytest.MonkeyPatch], None]
@@ -72,8 +72,10 @@ class Change:
         return reply
 
 
-@pytest.mark.parametrize("returns", [None, mistakes.comes_back_with_its_rows], ids=["empty", "with its rows"])
-@pytest.mark.parametrize(("plant", "then"), [(None, "new"), (mistakes.answers_before_pending_replicas_know, "old")])
+@pytest.mark.parametrize("returns", [None, injected_bugs.comes_back_with_its_rows], ids=["empty", "with its rows"])
+@pytest.mark.parametrize(
+    ("plant", "then"), [(None, "new"), (injected_bugs.answers_before_pending_replicas_know, "old")]
+)
 def test_reads_stay_monotonic_across_a_ring_change(
     returns: Plant | None, plant: Plant | None, then: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -93,7 +95,7 @@ def test_reads_stay_monotonic_across_a_ring_change(
     assert change.read("n3", without=("n2",)) == then
 
 
-@pytest.mark.parametrize(("plant", "then"), [(None, "new"), (mistakes.forgets_whose_place_it_takes, "old")])
+@pytest.mark.parametrize(("plant", "then"), [(None, "new"), (injected_bugs.forgets_whose_place_it_takes, "old")])
 def test_displaced_replica_gets_writes_until_all_read_the_rejoined_node(
     plant: Plant | None, then: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -106,7 +108,7 @@ def test_displaced_replica_gets_writes_until_all_read_the_rejoined_node(
     assert change.read("n6", without=("n3",)) == then
 
 
-@pytest.mark.parametrize(("plant", "then"), [(None, None), (mistakes.answers_for_others, "old")])
+@pytest.mark.parametrize(("plant", "then"), [(None, None), (injected_bugs.answers_for_others, "old")])
 def test_former_replica_serves_no_reads(plant: Plant | None, then: str | None, monkeypatch: pytest.MonkeyPatch) -> None:
     if plant is not None:
         plant(monkeypatch)
@@ -118,7 +120,7 @@ def test_former_replica_serves_no_reads(plant: Plant | None, then: str | None, m
     assert change.read("n6") == "new"
 
 
-@pytest.mark.parametrize(("plant", "outcome"), [(None, "unknown"), (mistakes.takes_writes_for_others, "ok")])
+@pytest.mark.parametrize(("plant", "outcome"), [(None, "unknown"), (injected_bugs.takes_writes_for_others, "ok")])
 def test_former_replica_does_not_acknowledge_writes(
     plant: Plant | None, outcome: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

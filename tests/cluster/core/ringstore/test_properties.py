@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 from cluster.core.policy import RingstorePolicy
-from tests.cluster.core.ringstore import mistakes
+from tests.cluster.core.ringstore import injected_bugs
 from tests.cluster.core.ringstore.chaos import Chaos, Outcome
 from tests.marks import exhaustive_except
 
@@ -96,16 +96,20 @@ INJECTED_BUGS = {
     "neither hints nor anti-entropy": InjectedBug(lambda c: c.outcome.apart, but(hints="off", repair_every_us=0)),
     "removed on suspicion": InjectedBug(removed_alive, REMOVES, FIVE),
     "removal before streaming": InjectedBug(
-        lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.removes_at_once, first=12
+        lambda c: c.outcome.stale, REMOVES, FIVE, plant=injected_bugs.removes_at_once, first=12
     ),
     "serves before streaming ends": InjectedBug(
-        lambda c: c.outcome.stale, REMOVES, FIVE, plant=mistakes.serves_before_it_is_filled, first=4
+        lambda c: c.outcome.stale, REMOVES, FIVE, plant=injected_bugs.serves_before_it_is_filled, first=4
     ),
     "reads leave out pending replicas": InjectedBug(
-        lambda c: c.outcome.backwards, REMOVES, CROWDED, plant=mistakes.answers_before_pending_replicas_know, first=9
+        lambda c: c.outcome.backwards,
+        REMOVES,
+        CROWDED,
+        plant=injected_bugs.answers_before_pending_replicas_know,
+        first=9,
     ),
     "writes skip pending replicas": InjectedBug(
-        lambda c: c.outcome.stale, REMOVES, CROWDED, plant=mistakes.writes_to_natural_replicas_only, first=9
+        lambda c: c.outcome.stale, REMOVES, CROWDED, plant=injected_bugs.writes_to_natural_replicas_only, first=9
     ),
 }
 # The default tier runs the bugs that a policy setting injects. The others are injected by test code.

@@ -11,7 +11,7 @@ from cluster.core.ringstore.messages import Read, Reply, RingRequest, Write
 from cluster.core.ringstore.ready import RingUpdate, StoreInput, SuspicionsChanged, Tick, Trace
 from cluster.core.ringstore.ring import MemberStatus
 from cluster.core.types import MS
-from cluster.sim.dice import SeededRng
+from cluster.sim.rng import SeededRng
 from tests.cluster.core.ringstore.world import World, members
 
 

@@ -28,9 +28,9 @@ from cluster.core.ringstore.ready import (
     Trace,
 )
 from cluster.core.ringstore.ring import Member, MemberStatus, even_tokens
-from cluster.core.store_node import RingStoreNode
+from cluster.core.ringstore_node import RingStoreNode
 from cluster.core.types import MS, SECOND, NodeId
-from cluster.sim.dice import SeededRng
+from cluster.sim.rng import SeededRng
 
 # The wall clock's reading when virtual time is 0.
 WALL_0 = 1_700_000_000 * SECOND

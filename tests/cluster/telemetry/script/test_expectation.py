@@ -10,7 +10,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.roster import build_roster
 from cluster.telemetry.script.expectation import ExpectationCheck
 from cluster.telemetry.view import EMPTY
-from tests.cluster.telemetry.happened import opened, up
+from tests.cluster.telemetry.sample_events import opened, up
 
 VIEW = fold_all(EMPTY, [opened(), *up()])
 BEGAN_US = 10 * SECOND

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.lab.troubles import pick_fault
+from scenarios.drill.lab.faults import pick_fault
 
 SEEDS: dict[str, int] = {}
 for _seed in range(100):

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from cluster.core.errors import UsageError
-from scenarios.drill.deeds import DrillAction
-from scenarios.drill.kinds import create_session
-from scenarios.drill.lab.troubles import build_spec, plan_lab_drill
+from scenarios.drill.actions import DrillAction
+from scenarios.drill.factory import create_session
+from scenarios.drill.lab.faults import build_spec, plan_lab_drill
 
 
 @pytest.mark.parametrize("deed", [DrillAction("set", "transfer=n1"), DrillAction("restart", "n1")])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.drill.lab.troubles import pick_fault, plan_lab_drill
+from scenarios.drill.lab.faults import pick_fault, plan_lab_drill
 from tests.scenarios.drill.lab.seeds import SEEDS
 from tests.scenarios.faultline_runs import faultline
 

@@ -6,9 +6,9 @@ import asyncio
 from collections.abc import Sequence
 from types import SimpleNamespace
 
-from cluster.causes.reader import Answer
+from cluster.causes.debugger import Answer
 from cluster.causes.recorded_run import RecordedRun
-from tests.cluster.telemetry.happened import opened
+from tests.cluster.telemetry.sample_events import opened
 from tui.modes.debugger.live_run import LiveDebugRun
 
 

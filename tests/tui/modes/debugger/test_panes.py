@@ -21,7 +21,7 @@ from cluster.telemetry.turns import ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.debug_runs import finished_debug_run, new_debug_run
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.panes.labels import faults_and_changes
 from tui.modes.debugger.panes.narrator import explain_row

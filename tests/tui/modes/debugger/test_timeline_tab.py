@@ -17,7 +17,7 @@ from cluster.telemetry.control import BreakpointReached, TraceBatch
 from cluster.telemetry.events import Heartbeat
 from cluster.telemetry.turn_reports import encode_turn_reports, turn_note
 from cluster.telemetry.turns import FIELDS, RECORD
-from tests.cluster.telemetry.happened import fault
+from tests.cluster.telemetry.sample_events import fault
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession
 from tests.tui.running_app import dashboard, painted, text_of, toasts

@@ -13,8 +13,8 @@ from cluster.core.errors import UsageError
 from cluster.telemetry.view import EMPTY
 from scenarios.card.questions import letter_of
 from tests.tui.builders import MODES, build_context, ui_state, with_fields
-from tests.tui.golden.kept_runs import incidents_at
-from tests.tui.reading import joined_text
+from tests.tui.golden.recorded_runs import incidents_at
+from tests.tui.row_text import joined_text
 from tui.modes.demo.controller import LATE_S, LONG_S
 from tui.modes.demo.mode import DemoMode
 from tui.modes.demo.panes.steps import next_row

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from scenarios.records import RecordsBroken
-from scenarios.watch import opening
-from tests.tui.golden.kept_runs import initial_incident_view, load_recorded_runs
+from scenarios.watch import description
+from tests.tui.golden.recorded_runs import initial_incident_view, load_recorded_runs
 from tui.modes.demo.playback import PairPlayback
 from tui.modes.incidents.view import IncidentView
 
@@ -35,7 +35,7 @@ class Front:
 
 @pytest.fixture
 def front(monkeypatch: pytest.MonkeyPatch) -> Front:
-    monkeypatch.setattr(opening, "load_updates", lambda _card, run_dir: load_recorded_runs().news[run_dir.name])
+    monkeypatch.setattr(description, "load_updates", lambda _card, run_dir: load_recorded_runs().news[run_dir.name])
     return Front()
 
 

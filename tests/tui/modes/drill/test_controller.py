@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.telemetry.view import EMPTY
-from scenarios.drill.seen import Change
+from scenarios.drill.observations import Change
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
 from tests.tui.drill_views import ACTED, LOST, PAGING, PLAN, QUIET, RECOVERED, STARTING, TAKEN, FakeDrill, debriefed
-from tests.tui.reading import joined_text
+from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
 from tui.modes.drill.panes.marks import older_batch

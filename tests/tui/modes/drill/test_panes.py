@@ -9,10 +9,10 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from scenarios.drill.impact import Impact
-from scenarios.drill.seen import BatchObservation, Change, ObservedLine, ObservedProcess
+from scenarios.drill.observations import BatchObservation, Change, ObservedLine, ObservedProcess
 from tests.tui.builders import MODES, ui_state, with_fields
 from tests.tui.drill_views import ACTED, CARD, MOMENTS, PAGING, QUIET, RECOVERED, TAKEN, batches, debriefed
-from tests.tui.reading import joined_text
+from tests.tui.row_text import joined_text
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.screens import DebriefScreen

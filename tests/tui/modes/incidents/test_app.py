@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.catalog import load
-from scenarios.verdict.judging import judge, write_verdict
+from scenarios.verdict.verdicts import judge, write_verdict
 from tests.scenarios.run_dirs import charged, stale_lock_run
 from tests.tui.builders import ui_state
 from tests.tui.fake_session import FakeSession

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from scenarios.catalog import Incident, load
 from scenarios.records.outcome import Outcome
 from scenarios.run.runner import RunOptions
-from scenarios.verdict.judging import judge
+from scenarios.verdict.verdicts import judge
 from scenarios.watch.messages import RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from tests.scenarios.run_dirs import ORDERS, charged, stale_lock_run
-from tests.tui.golden.kept_runs import load_recorded_runs
+from tests.tui.golden.recorded_runs import load_recorded_runs
 from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened, requests
 from tui.cli import run
 from tui.modes.incidents import runs as runs_module

@@ -15,7 +15,7 @@ from cluster.telemetry.view import EMPTY
 from scenarios.catalog import entry
 from scenarios.watch.run_view import AskedFault, ProcessSeen
 from tests.tui.builders import MODES, build_context, ui_state
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import three_texts, view_of
 from tui.modes.incidents.mode import IncidentsMode
 from tui.modes.incidents.runs import build_incident_card

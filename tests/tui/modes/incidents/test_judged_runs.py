@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import Bench
 from tests.tui.modes.incidents.test_runs import SLUG, Kept, opened
 from tui.modes.incidents import runs as runs_module

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from tests.tui.builders import ui_state
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.reducer import with_existing_run_choices
 from tui.modes.incidents.state import IncidentState
 

@@ -11,12 +11,12 @@ from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import Entry, entry, load
-from scenarios.verdict.judging import judge, write_verdict
+from scenarios.verdict.verdicts import judge, write_verdict
 from scenarios.watch.messages import GO, RunDescription, RunFinished, RunUpdate
 from scenarios.watch.request import RunRequest
 from scenarios.watch.run_view import RunView
 from tests.scenarios.run_dirs import stale_lock_run
-from tests.tui.golden.kept_runs import load_recorded_runs
+from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.incidents import runs as runs_module
 from tui.modes.incidents.runs import ENDED, IncidentRuns, Settings, build_incident_card
 from tui.modes.incidents.view import IncidentView

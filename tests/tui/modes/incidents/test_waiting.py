@@ -8,9 +8,9 @@ from msgspec.structs import replace
 from scenarios.catalog import entry
 from scenarios.watch.run_view import AskedFault
 from tests.tui.builders import MODES, ui_state
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.test_controller import SLUG, Bench
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tests.tui.sample_raft_gossip import healthy
 from tui.modes.incidents.panes import title as incident_title
 from tui.modes.incidents.runs import build_incident_card

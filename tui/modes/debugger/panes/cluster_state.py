@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from cluster.causes.broken_laws import list_violations
 from cluster.causes.rendering import violation_text
+from cluster.causes.violations import list_violations
 from cluster.core.types import NodeId
 from tui.modes.debugger.panes import lifelines, selection
 from tui.modes.debugger.view import Branch, DebugView

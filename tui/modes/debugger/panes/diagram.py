@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from cluster.causes.diagram import FAULT, FOLD, GATHER, HELD, LOSS, NOTE, DiagramRow, is_violation_row
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import SECOND, NodeId
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.turns import SentMessage, Turn

@@ -9,11 +9,11 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
+from cluster.causes.descriptions import describe_effects, entries_carried
 from cluster.causes.diagram import DiagramRow, count_messages
 from cluster.causes.observations import effects_of
 from cluster.causes.rendering import violation_text
-from cluster.causes.sentences import describe_effects, entries_carried
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.causes.why import turn_that_decided
 from cluster.commands import display_command
 from cluster.core.raft.descriptions import describe_role_change, describe_vote

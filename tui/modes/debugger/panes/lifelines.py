@@ -11,7 +11,7 @@ from itertools import pairwise
 
 import msgspec
 
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, node_number
 from tui.state import Span
 from tui.widgets.drawing.node_glyphs import shape

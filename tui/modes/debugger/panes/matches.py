@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 
-from cluster.causes import lines
+from cluster.causes import debug_commands
 from cluster.causes.patterns import Hit, find_hits
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
@@ -14,7 +14,7 @@ from tui.modes.debugger.view import Branch
 @lru_cache(maxsize=8)
 def find_matches(future: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(find_hits(future.story, lines.parse_pattern_line(text), 0))
+    return tuple(find_hits(future.story, debug_commands.parse_pattern_line(text), 0))
 
 
 def times(future: Branch, text: str) -> frozenset[Micros]:

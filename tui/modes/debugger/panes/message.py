@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from cluster.causes.diagram import FAULT, FOLD, count_messages
-from cluster.causes.sentences import (
+from cluster.causes.descriptions import (
     describe_happening,
     describe_input,
     describe_loss,
@@ -16,7 +15,8 @@ from cluster.causes.sentences import (
     format_seconds,
     message_content,
 )
-from cluster.causes.story import RunTrace, TracedMessage
+from cluster.causes.diagram import FAULT, FOLD, count_messages
+from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.raft.messages import RequestVoteResponse
 from cluster.core.types import MS
 from cluster.telemetry.turns import DISK, FIELDS, FieldChange, Turn, Value

@@ -9,17 +9,17 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from typing import Final
 
-from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
-from cluster.causes.entries import current_configuration
-from cluster.causes.rendering import entry_range
-from cluster.causes.sentences import (
+from cluster.causes.descriptions import (
     describe_effects,
     describe_input,
     describe_loss,
     describe_membership_change,
     entries_carried,
 )
-from cluster.causes.story import RunTrace
+from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
+from cluster.causes.entries import current_configuration
+from cluster.causes.rendering import entry_range
+from cluster.causes.trace import RunTrace
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
 from cluster.core.raft.quorum import majority
 from cluster.core.types import NodeId, sorted_by_number

@@ -8,7 +8,7 @@ from itertools import islice
 
 from cluster.causes.diagram import FAULT, FOLD, LOSS, NOTE, DiagramRow
 from cluster.causes.reasons import Reason, render_reasons
-from cluster.causes.story import RunTrace
+from cluster.causes.trace import RunTrace
 from cluster.causes.why import direct_cause as one_step_back
 from cluster.causes.why import turn_that_caused, why_message, why_turn
 from cluster.core.raft.ready import Persisted

@@ -13,8 +13,8 @@ from operator import attrgetter
 
 import msgspec
 
+from cluster.causes.descriptions import describe_effects
 from cluster.causes.diagram import FOLD, ROW_SPAN_MAX_US, DiagramRow
-from cluster.causes.sentences import describe_effects
 from cluster.core.types import Micros
 from cluster.telemetry.turns import Turn
 from tui.modes.debugger.state import DebuggerState

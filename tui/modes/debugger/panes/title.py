@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from cluster.causes.sentences import format_seconds
+from cluster.causes.descriptions import format_seconds
 from tui.modes.debugger.panes import selection
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import DebugView

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.seen import Change
+from scenarios.drill.observations import Change
 from tui.modes.drill.panes.marks import format_minutes, is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from itertools import chain
 
-from scenarios.drill.seen import BatchObservation, ObservedLine
+from scenarios.drill.observations import BatchObservation, ObservedLine
 from tui.modes.drill.panes.marks import format_minutes, is_focused
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

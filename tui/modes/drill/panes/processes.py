@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from scenarios.drill.seen import ObservedProcess
+from scenarios.drill.observations import ObservedProcess
 from tui.modes.drill.panes.marks import is_focused, overflow_key, selected_name_index
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import pairwise
 
 from cluster.core.types import SECOND, Micros
+from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.leader_terms import was_paused
-from cluster.telemetry.standstill import lab_us
 from cluster.telemetry.view import ClusterView, LeaderTerm
 from tui.widgets.drawing.spans import duration
 

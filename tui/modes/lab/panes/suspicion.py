@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import Belief, NodeState
-from cluster.telemetry.last_answer import memoize_last_per_node
+from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView
 
 NO_EVIDENCE = -1

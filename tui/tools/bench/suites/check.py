@@ -21,7 +21,7 @@ import msgspec
 
 from cluster.check.formats import read
 from cluster.check.formats.entry import HistoryEntry
-from cluster.check.judge import check_history
+from cluster.check.history_checker import check_history
 from cluster.check.operations import build_operations
 from cluster.runtime import native
 from cluster.runtime.platform import max_rss_bytes

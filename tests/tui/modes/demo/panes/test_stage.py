@@ -12,7 +12,7 @@ from scenarios.card.model import IncidentSpec
 from scenarios.catalog import entry, load, load_specs
 from scenarios.watch.run_view import FaultSeen
 from tests.tui.builders import MODES, ui_state
-from tests.tui.golden.kept_runs import incidents_at, initial_incident_view, load_recorded_runs
+from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN, run_of, started, storm
 from tui.modes.demo.panes.agenda import agenda_rows
 from tui.modes.demo.panes.impact import describe_allowed_values, impact_of

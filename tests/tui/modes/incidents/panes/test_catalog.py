@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from scenarios.catalog import entries, read_all
 from scenarios.watch.run_view import AskedFault
 from tests.tui.builders import ui_state
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import LISTED, NO_RUN, OVER, UIS, VIEWS, text_of
 from tui.modes.incidents.panes.catalog import rows
 from tui.modes.incidents.panes.narrator import sentence

@@ -8,7 +8,7 @@ import pytest
 
 from tests.tui.builders import ui_state
 from tests.tui.incident_views import storm, view_of
-from tests.tui.reading import lines, style_of
+from tests.tui.row_text import lines, style_of
 from tui.modes.incidents.panes import broken, cells
 
 NAMES = [f"n{number}" for number in range(1, 51)]

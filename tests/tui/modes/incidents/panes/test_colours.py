@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import FaultSeen
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import PANES, UIS, VIEWS, rows_of, text_of
 from tui.modes.incidents.panes.run_status import differing_toggles
 from tui.modes.incidents.view import IncidentView

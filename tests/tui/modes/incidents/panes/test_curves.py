@@ -9,7 +9,7 @@ from scenarios.card.view import Column, Curve, View
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
 from scenarios.watch.run_view import RunView
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes import broken, fixed
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState

@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.watch.differences import Change, Differences, Row, Value
-from tests.tui.golden.kept_runs import incidents_at
-from tests.tui.reading import joined_text, lines
+from tests.tui.golden.recorded_runs import incidents_at
+from tests.tui.row_text import joined_text, lines
 from tui.modes.incidents.panes.differences import lines_of, lines_wanted, rows
 from tui.modes.incidents.view import IncidentCard, IncidentView, Toggle
 from tui.state import UiState

@@ -6,8 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.watch.run_view import FaultSeen
-from tests.tui.golden.kept_runs import incidents_at
-from tests.tui.reading import lines
+from tests.tui.golden.recorded_runs import incidents_at
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes import pulse
 from tui.modes.incidents.panes.fault_text import (
     describe_active_fault,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from scenarios.watch.differences import Texts
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes.final_texts import rows_of
 
 BEFORE = " ".join(f"word{number}" for number in range(40)) + " "

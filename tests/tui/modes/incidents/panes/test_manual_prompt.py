@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from scenarios.card.model import IncidentSpec
 from scenarios.catalog import entry, load_specs
 from scenarios.watch.run_view import AskedFault, FaultSeen
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import with_late_setting
 from tui.modes.incidents.panes.manual_prompt import summarize_manual_faults
 from tui.modes.incidents.panes.narrator import rows

@@ -10,9 +10,9 @@ from scenarios.records.outcome import Violations
 from scenarios.watch.messages import NO_FAULT
 from scenarios.watch.run_view import FaultSeen
 from tests.tui.builders import with_fields
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.modes.incidents.panes.test_panes import UIS, VIEWS
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes.manual_prompt import LINK_FAULT_WORDS, PROCESS_FAULT_WORDS
 from tui.modes.incidents.panes.narrator import rows, sentence
 from tui.modes.incidents.runs import build_incident_card

@@ -12,12 +12,12 @@ from rich.cells import cell_len
 from scenarios.card.view import Column, View
 from scenarios.catalog import load
 from scenarios.records import Params
+from scenarios.watch.description import describe_run
 from scenarios.watch.fold import fold_all
 from scenarios.watch.messages import Clock, RecordLines
-from scenarios.watch.opening import describe_run
 from scenarios.watch.run_view import Cell, FaultSeen, RunView
 from tests.tui.builders import MODES, ui_state, with_fields
-from tests.tui.golden.kept_runs import incidents_at, initial_incident_view, load_recorded_runs
+from tests.tui.golden.recorded_runs import incidents_at, initial_incident_view, load_recorded_runs
 from tests.tui.incident_views import DRAWN
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.panes.narrator import sentence

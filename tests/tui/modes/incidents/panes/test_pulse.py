@@ -7,9 +7,9 @@ from msgspec.structs import replace
 
 from scenarios.records.outcome import Violations
 from scenarios.watch.run_view import RunView
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tests.tui.incident_views import run_of, started, view_of, with_late_setting
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes import pulse
 from tui.modes.incidents.view import IncidentView
 from tui.state import UiState

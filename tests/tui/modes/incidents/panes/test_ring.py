@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.tui.incident_views import removed, view_of
-from tests.tui.reading import joined_text, line_with, style_of
+from tests.tui.row_text import joined_text, line_with, style_of
 from tui.modes.incidents.panes import broken, ring
 from tui.state import UiState
 

@@ -2,7 +2,7 @@
 
 from msgspec.structs import replace
 
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes.run_status import state_of
 
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.records.outcome import Outcome, Violations
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import old_configuration, seedless, view_of
-from tests.tui.reading import joined_text, line_with, lines, style_of
+from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.incidents.panes import broken
 from tui.modes.incidents.panes.run_panel import drawing
 from tui.modes.incidents.panes.servers import current_activity, racks

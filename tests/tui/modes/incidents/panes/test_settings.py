@@ -6,7 +6,7 @@ import pytest
 
 from scenarios.catalog import Entry, entries
 from tests.tui.builders import ui_state
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes.settings import cells_wanted, rows
 from tui.modes.incidents.runs import build_incident_card
 from tui.modes.incidents.view import IncidentView

@@ -6,7 +6,7 @@ import pytest
 
 from tests.tui.builders import ui_state
 from tests.tui.incident_views import oversold, view_of
-from tests.tui.reading import joined_text, line_with, lines, style_of
+from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.incidents.panes import broken, narrator, timeline
 from tui.state import UiState
 

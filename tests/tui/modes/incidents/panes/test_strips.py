@@ -8,7 +8,7 @@ import pytest
 
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import run_of, view_of
-from tests.tui.reading import joined_text, lines, style_of
+from tests.tui.row_text import joined_text, lines, style_of
 from tui.modes.incidents.panes import broken, strips
 from tui.state import UiState
 

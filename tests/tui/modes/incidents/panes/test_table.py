@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from scenarios.card.view import Column, View
 from scenarios.records.outcome import Evidence
 from scenarios.watch.run_view import Cell, RunView
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes import run_panel
 from tui.modes.incidents.view import SIDES, IncidentView
 from tui.state import UiState

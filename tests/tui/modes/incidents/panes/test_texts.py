@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui.incident_views import three_texts, view_of
-from tests.tui.reading import joined_text, lines
+from tests.tui.row_text import joined_text, lines
 from tui.modes.incidents.panes import broken
 from tui.state import Row, UiState
 

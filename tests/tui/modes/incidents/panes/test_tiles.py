@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.watch.run_view import RunView
 from tests.tui.incident_views import carts, oceans_apart, profiles, run_of, view_of
-from tests.tui.reading import joined_text, lines, style_of
+from tests.tui.row_text import joined_text, lines, style_of
 from tui.modes.incidents.panes import broken, tiles
 from tui.state import UiState
 

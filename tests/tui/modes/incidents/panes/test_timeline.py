@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from tests.tui.builders import ui_state, with_fields
 from tests.tui.incident_views import Lines, run_of, started, view_of
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.incidents.panes.timeline import LEGEND, legend, rows
 from tui.modes.incidents.process_order import ordered_processes
 from tui.modes.incidents.reducer import with_existing_run_choices

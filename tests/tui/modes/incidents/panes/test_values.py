@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from scenarios.card.view import Column, View
 from scenarios.watch.run_view import Cell, RunView
-from tests.tui.golden.kept_runs import incidents_at
+from tests.tui.golden.recorded_runs import incidents_at
 from tui.modes.incidents.panes.values import counter_glyph_and_style, glyph_and_style, is_fault_handled
 
 BROKEN, CANONICAL = (incidents_at().runs[side] for side in ("broken", "canonical"))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tests.tui.sample_views import split_brain
 from tui.modes.lab.panes import events
 from tui.state import UiState

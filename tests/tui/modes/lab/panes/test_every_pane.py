@@ -12,7 +12,7 @@ from rich.cells import cell_len
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
-from tests.tui.reading import joined_text
+from tests.tui.row_text import joined_text
 from tui.state import Row, UiState
 from tui.widgets.themes import THEMES, ThemeStyles
 

@@ -12,7 +12,7 @@ from cluster.telemetry.quorum import quorum_statuses
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_views as views
 from tests.tui.builders import MODES, ui_state
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.lab.panes import narrator, title
 from tui.widgets.drawing.node_glyphs import states_of
 

@@ -7,7 +7,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.lab.panes import events, log_lines
 from tui.modes.lab.reducer import LineChosen
 from tui.shell import reducer as r

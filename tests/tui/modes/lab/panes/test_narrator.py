@@ -10,7 +10,7 @@ from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
 from tests.marks import exhaustive_except
 from tests.tui import sample_views as views
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.lab.panes import narrator, why
 from tui.state import UiState
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.tui import sample_views as views
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.lab.panes.pulse import rows
 from tui.state import UiState
 

@@ -9,7 +9,7 @@ from cluster.faults.plan import FaultPlan
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import MODES, ui_state
-from tests.tui.reading import lines
+from tests.tui.row_text import lines
 from tui.modes.debugger.panes import title as time_title
 from tui.modes.debugger.state import DebuggerState
 from tui.modes.debugger.view import NO_RUN

@@ -9,7 +9,7 @@ from cluster.faults.plan import FaultPlan, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import ClusterView
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.reading import joined_text, lines
+from tests.tui.row_text import joined_text, lines
 from tui.modes.lab.panes import why
 from tui.state import UiState
 

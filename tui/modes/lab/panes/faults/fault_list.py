@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.commands import display_command
 from cluster.telemetry.events import FaultBegan
-from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.freeze import lab_us
 from cluster.telemetry.view import ClusterView, PastFault
 from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.state import LabState

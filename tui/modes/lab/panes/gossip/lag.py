@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from cluster.core.types import NodeId
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import memoize_last_per_node
+from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.roster import STALE_OBSERVER_US
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import by_side, is_partitioned, side_letter

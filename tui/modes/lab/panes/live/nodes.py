@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from cluster.core.types import NodeId, sorted_by_number
-from cluster.telemetry.last_answer import memoize_last_per_node
+from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.quorum import current_leader, quorum_statuses, voters_of
 from cluster.telemetry.view import ClusterView, FaultView, NodeView
 from tui.modes.lab.connectivity import by_side, is_partitioned, remaining_us, side_letter

@@ -13,8 +13,8 @@ from collections.abc import Sequence
 
 from cluster.core.types import MS, NodeId, sorted_by_number
 from cluster.telemetry.events import NodeState
-from cluster.telemetry.last_answer import memoize_last_per_node
-from cluster.telemetry.standstill import lab_us
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.memoize import memoize_last_per_node
 from cluster.telemetry.view import ClusterView, VerdictView
 from tui.modes.lab.connectivity import by_side, state_age_us
 from tui.modes.lab.panes.pulse import phi_text

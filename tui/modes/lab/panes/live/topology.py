@@ -6,8 +6,8 @@ import math
 from collections.abc import Sequence
 
 from cluster.core.types import NodeId
+from cluster.telemetry.partition_sides import dropped_between_sides
 from cluster.telemetry.quorum import NO_QUORUM, blocked_links, quorum_size, quorum_statuses, voters_of
-from cluster.telemetry.sides import dropped_between_sides
 from cluster.telemetry.view import ClusterView
 from tui.modes.lab.connectivity import is_partitioned, side_letter
 from tui.modes.lab.panes.pulse import VERDICTS, side_style

@@ -8,7 +8,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry.view import Speed
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import joined_text, line_with, lines
+from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.faults import fault_list
 from tui.state import UiState
 

@@ -6,7 +6,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import LOG_LINES_MAX
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.modes.lab.panes.test_log_lines import chosen
-from tests.tui.reading import joined_text, lines, style_of
+from tests.tui.row_text import joined_text, lines, style_of
 from tui.modes.lab.copy_text import text_of_lab_row
 from tui.modes.lab.panes import log_lines
 from tui.modes.lab.panes.faults import journal

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.reading import line_with, lines
+from tests.tui.row_text import line_with, lines
 from tui.modes.lab.panes.gossip import bands
 from tui.state import UiState
 

@@ -6,7 +6,7 @@ from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.roster import observers
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import joined_text, lines, style_of
+from tests.tui.row_text import joined_text, lines, style_of
 from tui.modes.lab.panes.gossip import beliefs
 from tui.state import UiState
 

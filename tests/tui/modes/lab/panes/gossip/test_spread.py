@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.reading import line_with, lines, style_of
+from tests.tui.row_text import line_with, lines, style_of
 from tui.modes.lab.panes.gossip import spread
 from tui.state import UiState
 

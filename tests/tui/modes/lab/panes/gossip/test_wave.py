@@ -8,7 +8,7 @@ import pytest
 
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import joined_text, line_with, lines
+from tests.tui.row_text import joined_text, line_with, lines
 from tui.modes.lab.panes.gossip import wave
 from tui.modes.lab.panes.gossip.epidemic import expected, floor_rounds
 from tui.state import UiState

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from cluster.telemetry.view import ClusterView
-from tests.tui.reading import joined_text, lines
+from tests.tui.row_text import joined_text, lines
 from tests.tui.sample_views import NOW, healthy, split_brain
 from tui.modes.lab.panes import pulse
 from tui.modes.lab.panes.live import metrics

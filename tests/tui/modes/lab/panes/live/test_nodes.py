@@ -10,7 +10,7 @@ from cluster.telemetry.events import GroupChanged
 from cluster.telemetry.view import EMPTY
 from tests.tui import sample_views as views
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines
+from tests.tui.row_text import line_with, lines
 from tests.tui.sample_raft_gossip import fifty, healthy
 from tui.modes.lab.panes.live.nodes import order, pending_step, rows
 from tui.state import UiState

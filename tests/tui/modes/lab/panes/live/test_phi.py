@@ -9,7 +9,7 @@ from cluster.core.types import SECOND
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import fold_all
 from tests.tui import sample_views as views
-from tests.tui.reading import lines, style_of
+from tests.tui.row_text import lines, style_of
 from tests.tui.sample_views import NOW, healthy
 from tui.modes.lab.panes.live.phi import WIDE, WIDE_ASCII, level, rows
 from tui.state import Row, UiState

@@ -7,7 +7,7 @@ from cluster.telemetry.events import NodeState, TermRun
 from cluster.telemetry.fold import fold
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import line_with, lines, style_of
+from tests.tui.row_text import line_with, lines, style_of
 from tui.modes.lab.panes.raft import lanes
 from tui.state import UiState
 from tui.widgets.log_cells import entry_spans, first_overwritten_index, term_at

@@ -8,7 +8,7 @@ from cluster.faults.plan import FaultPlan, LinkFault, NodeFault
 from cluster.telemetry.fold import fold, fold_all
 from tests.tui import sample_raft_gossip as sample
 from tests.tui.builders import ui_state
-from tests.tui.reading import joined_text, line_with, lines, style_of
+from tests.tui.row_text import joined_text, line_with, lines, style_of
 from tui.modes.lab.panes.raft import progress
 from tui.state import UiState
 

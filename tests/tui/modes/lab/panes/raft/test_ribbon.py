@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.telemetry.fold import fold, fold_all
 from cluster.telemetry.view import EMPTY, ClusterView
 from tests.tui import sample_raft_gossip as sample
-from tests.tui.reading import line_with, lines
+from tests.tui.row_text import line_with, lines
 from tui.modes.lab.panes.raft import ribbon
 from tui.state import UiState
 

@@ -1,0 +1,68 @@
+"""Breakpoints that a live node evaluates itself: before it handles a message, or just after a local event.
+
+A node can break only on what it observes while it handles an input, so not on a lost message, a crash or a fault.
+Roles follow the node's own view: `from leader` means the leader that it currently follows.
+"""
+
+from __future__ import annotations
+
+from cluster.causes.pattern_parser import WordReader, read_pattern
+from cluster.causes.patterns import MESSAGE, Pattern, Targets, matches_event, meets_condition
+from cluster.commands.words import split
+from cluster.core.effects import FromGossip, FromPeer
+from cluster.core.raft.messages import AppendEntries, AppendEntriesResponse
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import GOSSIP, SentMessage, Turn, message_kind
+
+_EXTERNAL_EVENTS = ("start", "crash", "pause", "fault")
+
+
+def can_break_on(pattern: Pattern) -> bool:
+    """Check whether a node can detect the pattern by itself, so that it can serve as a breakpoint."""
+    return pattern.what not in _EXTERNAL_EVENTS and not pattern.lost
+
+
+def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
+    """Parse breakpoint patterns. Raise `UsageError`."""
+    found = []
+    for text in texts:
+        line = WordReader(text, split(text, signs=False))
+        found.append(read_pattern(line))
+        line.end()
+    return tuple(found)
+
+
+def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:
+    """Check whether `node` must stop before it handles a message. Gossip matches only if the pattern names it."""
+    if pattern.what != MESSAGE:
+        return False
+    message = input.message
+    is_heartbeat = isinstance(message, AppendEntries) and not message.entries
+    # Only the sender knows whether a response belongs to a heartbeat, so accept both kinds.
+    kinds = {
+        message_kind(message, beat=is_heartbeat),
+        message_kind(message, beat=is_heartbeat or isinstance(message, AppendEntriesResponse)),
+    }
+    sent = SentMessage(0, 0, 0, input.sender, node, min(kinds), message)
+    named = not kinds.isdisjoint(pattern.kinds) if pattern.kinds else GOSSIP not in kinds
+    return (
+        named
+        and _is_among_targets(input.sender, pattern.sender, leader)
+        and _is_among_targets(node, pattern.receiver, leader)
+        and all(meets_condition(sent, condition) for condition in pattern.conditions)
+    )
+
+
+def stops_after(pattern: Pattern, turn: Turn, leader: NodeId | None) -> bool:
+    """Check whether a node must stop after the input that it has just handled."""
+    return pattern.what != MESSAGE and _is_among_targets(turn.node, pattern.of, leader) and matches_event(turn, pattern)
+
+
+def _is_among_targets(node: NodeId, targets: Targets, leader: NodeId | None) -> bool:
+    """Check whether `targets` (empty: any) includes a node, by name or by its role under `leader`."""
+    return (
+        not targets
+        or node in targets
+        or ("leader" in targets and node == leader)
+        or ("followers" in targets and node != leader)
+    )

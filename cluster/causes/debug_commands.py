@@ -1,0 +1,355 @@
+"""The debugger's commands and their parser: `to role leader`, `why m906`, `drop m906`, `crash n3 for 1s`.
+
+A line that does not start with a debugger command is parsed as a lab command, so faults have the same syntax as
+everywhere else. A syntax error raises `UsageError` with the column and what was expected there.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from typing import Final
+
+import msgspec
+
+from cluster.causes.pattern_parser import NUMBER, WordReader, read_pattern, read_targets
+from cluster.causes.patterns import Pattern, Targets
+from cluster.commands import Command, parse
+from cluster.commands.grammar import UnknownVerb
+from cluster.commands.quantities import is_unit, read_duration
+from cluster.commands.words import Word, did_you_mean, incomplete_command, invalid_word, split
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros
+from cluster.telemetry.turns import FIELDS
+
+PARTS: Final = ("log", "progress", "store")
+FORMATS: Final = ("shiviz", "chrome", "mermaid", "svg")
+ALIASES: Final = {
+    "go": "continue",
+    "future": "branch",
+    "futures": "branches",
+    "late": "delay",
+    "next": "step",
+    "goto": "to",
+    "diff": "compare",
+    "search": "find",
+}
+_MESSAGE_ID = re.compile(r"m([1-9][0-9]{0,11})\Z", re.IGNORECASE)
+
+
+class RunPosition(msgspec.Struct, frozen=True):
+    """A position in a run. `kind` is "step", "message", "time" (µs), "begin", "end", "violation" or "pattern"."""
+
+    kind: str
+    number: int = 0
+    pattern: Pattern | None = None
+
+
+class GoTo(msgspec.Struct, frozen=True):
+    place: RunPosition
+
+
+class Move(msgspec.Struct, frozen=True):
+    """Move forward by `steps`, or back if it is negative."""
+
+    steps: int
+
+
+class Find(msgspec.Struct, frozen=True):
+    pattern: Pattern
+
+
+class Why(msgspec.Struct, frozen=True):
+    """Explain a message, a pattern, a violation or a step. With no field set, explain the current step."""
+
+    message: int = 0
+    pattern: Pattern | None = None
+    violation: bool = False
+    step: int | None = None
+
+
+class Show(msgspec.Struct, frozen=True):
+    """Show `nodes` (empty: all). `part` is one of `PARTS` or `FIELDS`, or "" for a one-line status of each node."""
+
+    nodes: Targets
+    part: str = ""
+
+
+class Drop(msgspec.Struct, frozen=True):
+    """Drop a message. Id 0 means the next message to be delivered."""
+
+    message: int
+
+
+class DelayMessage(msgspec.Struct, frozen=True):
+    """Delay a message. Id 0 means the next message to be delivered."""
+
+    message: int
+    by_us: Micros
+
+
+class LabCommand(msgspec.Struct, frozen=True):
+    """Execute a lab command at the current step."""
+
+    command: Command
+
+
+class Continue(msgspec.Struct, frozen=True):
+    """Run for a duration. With 0, run to the end or, in a live cluster, until a breakpoint or the time limit."""
+
+    for_us: Micros = 0
+
+
+class Break(msgspec.Struct, frozen=True):
+    """Set a breakpoint in a live cluster. Without a pattern, list the breakpoints or, if `off`, remove them all."""
+
+    pattern: Pattern | None = None
+    off: bool = False
+
+
+class Branches(msgspec.Struct, frozen=True):
+    """Switch to the branch `name`, or list the branches if it is empty."""
+
+    name: str = ""
+
+
+class Undo(msgspec.Struct, frozen=True):
+    """Return to the step at which the current branch forked. In a live cluster, end the newest fault."""
+
+
+class Compare(msgspec.Struct, frozen=True):
+    """Compare the current branch with the branch `name`, or with its parent if `name` is empty."""
+
+    name: str = ""
+
+
+class Save(msgspec.Struct, frozen=True):
+    file: str
+
+
+class Blame(msgspec.Struct, frozen=True):
+    pass
+
+
+class Export(msgspec.Struct, frozen=True):
+    """Export steps `first` to `last`. A `last` of 0 means the end of the run."""
+
+    format: str
+    file: str
+    first: int = 0
+    last: int = 0
+
+
+DebuggerCommand = (
+    GoTo
+    | Move
+    | Continue
+    | Break
+    | Find
+    | Why
+    | Show
+    | Drop
+    | DelayMessage
+    | LabCommand
+    | Branches
+    | Undo
+    | Compare
+    | Save
+    | Blame
+    | Export
+)
+
+
+def parse_command(text: str) -> DebuggerCommand:
+    """Parse one line of debugger input. Raise `UsageError`."""
+    words = split(text, signs=False)
+    if not words:
+        raise incomplete_command(text, "a command such as 'why'")
+    parser = _PARSERS.get(command_name(text))
+    if parser is None and (NUMBER.match(words[0].text) or _MESSAGE_ID.match(words[0].text)):
+        return GoTo(read_position(WordReader(text, words)))
+    if parser is None:
+        return _lab_command(text, words[0])
+    line = WordReader(text, words[1:])
+    asked = parser(line)
+    line.end()
+    return asked
+
+
+def command_name(text: str) -> str:
+    """Return the first word of a command, with aliases resolved.
+
+    `delay` followed by a node or a role is the lab's `latency` command, which delays a link instead of one message.
+    """
+    first, second, *_ = *text.lower().split(), "", ""
+    if first == "delay" and second and not (_MESSAGE_ID.match(second) or second[0].isdigit()):
+        return "latency"
+    return ALIASES.get(first, first)
+
+
+def parse_pattern_line(text: str) -> Pattern:
+    """Parse a line that contains only a pattern. Raise `UsageError`."""
+    line = WordReader(text, split(text, signs=False))
+    found = read_pattern(line)
+    line.end()
+    return found
+
+
+def _lab_command(text: str, first: Word) -> LabCommand:
+    """Parse a line as a lab command. If the verb is unknown, suggest a debugger or lab command."""
+    try:
+        return LabCommand(parse(text))
+    except UnknownVerb as error:
+        hint = (
+            f" (did you mean {_OTHER_NAMES[first.key]!r}?)"
+            if first.key in _OTHER_NAMES
+            else did_you_mean(first.text, _PARSERS)
+        )
+        suggestion = hint or error.suggestion  # the latter names a lab command
+        raise UsageError(f"column {first.column}: unknown command {first.text!r}{suggestion}") from None
+
+
+# Commands of other debuggers, with the equivalent to suggest.
+_OTHER_NAMES: Final = {
+    "n": "step",
+    "s": "step",
+    "jump": "to",
+    "run": "continue",
+    "c": "continue",
+    "where": "show",
+    "print": "show",
+    "state": "show",
+    "grep": "find",
+    "log": "show n1 log",
+    "progress": "show leader progress",
+    "help": "faultline debug --help",
+}
+
+
+# ---- positions -------------------------------------------------------------------------------------------------------
+
+
+def read_position(line: WordReader) -> RunPosition:
+    """Parse a position: `877`, `m906`, `1.188s`, `begin`, `end`, `violation`, or a pattern."""
+    if line.next in ("begin", "end", "violation"):
+        return RunPosition(line.take("").key)
+    line.skip("step")
+    if NUMBER.match(line.next) and not is_unit(line.after):
+        return RunPosition("step", int(line.take("").text))
+    if message_id := _MESSAGE_ID.match(line.next):
+        line.take("")
+        return RunPosition("message", int(message_id[1]))
+    if line.next[:1].isdigit():
+        word = line.take("")
+        unit = line.take("").text if line.next and is_unit(line.next) else ""  # `20 s`
+        at_us = read_duration(word.text + unit)
+        if at_us is None:
+            raise invalid_word(word, "a step such as 877, or a time such as 1.188s")
+        return RunPosition("time", at_us)
+    if not line.next:
+        raise incomplete_command(line.text, "a step, a message such as m906, a time or a pattern")
+    return RunPosition("pattern", pattern=read_pattern(line))
+
+
+# ---- one function per verb -------------------------------------------------------------------------------------------
+
+
+def _steps(line: WordReader) -> int:
+    if not line.next:
+        return 1
+    word = line.take("")
+    if not NUMBER.match(word.text):
+        raise invalid_word(word, "a number of steps")
+    return int(word.text)
+
+
+def _continue(line: WordReader) -> Continue:
+    if not line.next:
+        return Continue()
+    word = line.take("")
+    for_us = read_duration(word.text)
+    if not for_us or for_us < 0:
+        raise invalid_word(word, "a duration such as 5s")
+    return Continue(for_us)
+
+
+def _break(line: WordReader) -> Break:
+    if not line.next or line.skip("off"):
+        return Break(off=line.text.strip().lower().endswith("off"))
+    if not line.skip("on"):
+        raise invalid_word(line.take(""), "'on' or 'off'", ("on", "off"))
+    return Break(read_pattern(line))
+
+
+def _why(line: WordReader) -> Why:
+    if not line.next:
+        return Why()
+    if line.skip("violation"):
+        return Why(violation=True)
+    if message_id := _MESSAGE_ID.match(line.next):
+        line.take("")
+        return Why(message=int(message_id[1]))
+    if line.skip("step") or NUMBER.match(line.next):
+        word = line.take("a step such as 877")
+        if not NUMBER.match(word.text):
+            raise invalid_word(word, "a step such as 877")
+        return Why(step=int(word.text))
+    return Why(pattern=read_pattern(line))
+
+
+def _show(line: WordReader) -> Show:
+    all_nodes = line.skip("all") or line.next in ("", *PARTS)
+    nodes = () if all_nodes else read_targets(line)
+    if not line.next:
+        return Show(nodes)
+    word = line.take("")
+    if word.key not in (*PARTS, *FIELDS):
+        raise invalid_word(word, f"{', '.join(PARTS)} or a field such as term", (*PARTS, *FIELDS))
+    return Show(nodes, word.key)
+
+
+def _message_number(line: WordReader) -> int:
+    word = line.take("a message such as m906")
+    message_id = _MESSAGE_ID.match(word.text)
+    if message_id is None:
+        raise invalid_word(word, "a message such as m906")
+    return int(message_id[1])
+
+
+def _delay(line: WordReader) -> DelayMessage:
+    number = _message_number(line) if line.next.startswith("m") else 0
+    word = line.take("a duration such as 80ms")
+    by_us = read_duration(word.text)
+    if by_us is None or by_us <= 0:
+        raise invalid_word(word, "a duration such as 80ms")
+    return DelayMessage(number, by_us)
+
+
+def _export(line: WordReader) -> Export:
+    word = line.take(f"a format ({', '.join(FORMATS)})")
+    if word.key not in FORMATS:
+        raise invalid_word(word, f"a format ({', '.join(FORMATS)})", FORMATS)
+    file = line.take("a file name").text
+    first = _steps(line) if line.skip("from") else 0
+    return Export(word.key, file, first, _steps(line) if line.skip("to") else 0)
+
+
+_PARSERS: Final[dict[str, Callable[[WordReader], DebuggerCommand]]] = {
+    "to": lambda line: GoTo(read_position(line)),
+    "step": lambda line: Move(_steps(line)),
+    "back": lambda line: Move(-_steps(line)),
+    "continue": _continue,
+    "break": _break,
+    "find": lambda line: Find(read_pattern(line)),
+    "why": _why,
+    "show": _show,
+    "drop": lambda line: Drop(_message_number(line) if line.next else 0),
+    "delay": _delay,
+    "branches": lambda line: Branches(),
+    "branch": lambda line: Branches(line.take("").text if line.next else ""),
+    "undo": lambda line: Undo(),
+    "compare": lambda line: Compare(line.take("").text if line.next else ""),
+    "save": lambda line: Save(line.rest() or line.take("a file name").text),
+    "blame": lambda line: Blame(),
+    "export": _export,
+}

@@ -1,0 +1,454 @@
+"""The read-only debugger, which navigates, searches, explains and exports a run. Other debuggers extend it.
+
+Invariants:
+- No command here changes the run.
+- Positions mean the same in every command: step 877 is the 877th step, and m906 is the message with id 906.
+- A simulated run advances on demand. Any other run has only the steps that were recorded.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import islice
+from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
+
+import msgspec
+
+from cluster.causes import debug_commands
+from cluster.causes.chrome import export_chrome
+from cluster.causes.claims import Claim, InvariantViolated, Witnessed
+from cluster.causes.descriptions import format_seconds
+from cluster.causes.export import Export
+from cluster.causes.export_notes import notes_for
+from cluster.causes.mermaid import export_mermaid
+from cluster.causes.observations import node_status
+from cluster.causes.pattern_parser import ROLES
+from cluster.causes.patterns import Hit, Pattern
+from cluster.causes.questions import claims_at_step, describe_nodes, resolve_targets, why_hit, why_newest
+from cluster.causes.reasons import Reason, render_reasons
+from cluster.causes.recorded_log import describe_recorded_log
+from cluster.causes.rendering import render, violation_text
+from cluster.causes.shiviz import export_shiviz
+from cluster.causes.silence import gap_claims
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.causes.violations import CitedObservation, explain_violation, list_violations
+from cluster.causes.why import message_outcome, why_message, why_step
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.turns import DISK, FIELDS, ORDER, REQUEST, TIMER
+
+FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
+NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
+_NUMBERED: Final = {TIMER: "a timer on", DISK: "a disk write on", REQUEST: "a client request to", ORDER: "a command to"}
+Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
+WriteFile = Callable[[str, bytes], None]
+
+
+class NotReached(UsageError):
+    """The run does not contain the requested step, message or match."""
+
+
+class Answer(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of one command: the new position and the output lines.
+
+    `future` is the name of the current branch. `reasons` and `hits` repeat parts of `text` as structured data.
+    """
+
+    step: int
+    at_us: Micros
+    future: str
+    text: tuple[str, ...]
+    reasons: tuple[Reason, ...] = ()
+    hits: tuple[Hit, ...] = ()
+    summary_line: int = 0  # the lines of `text` before this one repeat what the diagram shows
+
+
+class ViolationEvidence(Protocol):
+    """An invariant violation and its evidence. `light` is the name of the check."""
+
+    @property
+    def light(self) -> str: ...
+    @property
+    def evidence(self) -> str: ...
+    @property
+    def witness(self) -> Sequence[str]: ...
+    @property
+    def observations(self) -> Sequence[CitedObservation]: ...
+
+
+class DebuggableRun(Protocol):
+    """A simulated or recorded run, as the debugger sees it.
+
+    Attributes:
+        parent: For a branch, the name of the run that it forked from; otherwise "".
+        fork_step: The step at which the branch forked.
+        branch_command: The command that created the branch.
+        steps_available: The number of steps available so far.
+        over: Whether the run has ended.
+        violation_step: The step at which `violation` was detected.
+        mistakes: The names of the injected bugs.
+    """
+
+    @property
+    def name(self) -> str: ...
+    @property
+    def trace(self) -> RunTrace: ...
+    @property
+    def parent(self) -> str: ...
+    @property
+    def fork_step(self) -> int: ...
+    @property
+    def branch_command(self) -> str: ...
+    @property
+    def nodes(self) -> tuple[NodeId, ...]: ...
+    @property
+    def steps_available(self) -> int: ...
+    @property
+    def over(self) -> bool: ...
+    @property
+    def violation(self) -> ViolationEvidence | None: ...
+    @property
+    def violation_step(self) -> int: ...
+    @property
+    def mistakes(self) -> Sequence[str]: ...
+
+    def at_us(self, step: int) -> Micros:
+        """Return the time of an available step."""
+        ...
+
+    def step_at(self, at_us: Micros) -> int | None:
+        """Return the last step at or before a time, or None if the run ends earlier."""
+        ...
+
+    def advance_to(self, step: int) -> bool:
+        """Advance to `step` if possible. Return whether the run has that step."""
+        ...
+
+    def finish(self) -> None:
+        """Advance to the end of the run, if it is simulated."""
+        ...
+
+    def find_message(self, number: int) -> TracedMessage | None:
+        """Return a message with its delivery or loss, or None if `number` is not a message id."""
+        ...
+
+    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
+        """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
+        ...
+
+    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+        """Yield the matches of a pattern after step `after`."""
+        ...
+
+
+R = TypeVar("R", bound=DebuggableRun)
+
+
+class ReadOnlyDebugger(Generic[R]):
+    """Executes debugger commands at a current step of `run`. `write(name, data)` must write a file atomically."""
+
+    def __init__(self, run: R, write: WriteFile) -> None:
+        self.run = run
+        self._write = write
+        # The UI layer adds `svg`, which needs its colours.
+        self.formats: dict[str, Exporter] = {
+            "shiviz": export_shiviz,
+            "chrome": export_chrome,
+            "mermaid": export_mermaid,
+        }
+        self._step = 0
+        self._current_hit: Hit | None = None  # the match that the user went to, which a bare `why` explains
+
+    @property
+    def branches(self) -> Mapping[str, R]:
+        """All branches, by name."""
+        return {self.run.name: self.run}
+
+    @property
+    def step(self) -> int:
+        """The current position: the last step that has happened. Setting it clears the selected match."""
+        return self._step
+
+    @step.setter
+    def step(self, step: int) -> None:
+        self._step = step
+        self._current_hit = None
+
+    def answer(self, text: str) -> Answer:
+        """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
+        asked = debug_commands.parse_command(text)
+        pattern = asked.place.pattern if isinstance(asked, debug_commands.GoTo) else getattr(asked, "pattern", None)
+        if pattern is not None:
+            self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
+        handler = self.handlers.get(type(asked))
+        if handler is None:
+            raise UsageError(self.unsupported_reason(asked))
+        return handler(self, asked)
+
+    def run_final_checks(self) -> None:
+        """Run the final checks after the last command. Does nothing here: only a live cluster needs them."""
+
+    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
+        """Explain why this run does not support a command."""
+        if isinstance(asked, debug_commands.Break):
+            return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
+        if isinstance(asked, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):
+            return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
+        return "a recording is read-only: to change a run, debug a seed or a repro file"
+
+    # ---- navigation ---------------------------------------------------------------------------------------------
+
+    def _check_nodes(self, named: Iterable[str]) -> None:
+        members = self.run.nodes
+        for name in named:
+            if name not in (*ROLES, *members):
+                raise UsageError(f"unknown node {name} (choose from {', '.join(members)})")
+
+    def _answer_with(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Hit] = ()) -> Answer:
+        at_us = self.run.at_us(self.step)
+        return Answer(
+            step=self.step, at_us=at_us, future=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
+        )
+
+    def _go_to_step(self, step: int, said: str = "") -> Answer:
+        """Move to a step, and print `said` or, by default, the events of that step."""
+        self.step = step
+        here = f"step {step}, {format_seconds(self.run.at_us(step))}"
+        if said:
+            return self._answer_with(f"{here}: {said}")
+        reasons = render_reasons(claims_at_step(self.run.trace, step))
+        return self._answer_with(
+            here, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
+        )
+
+    def _to(self, asked: debug_commands.GoTo) -> Answer:
+        place = asked.place
+        run = self.run
+        if place.pattern is not None:
+            return self._to_next(place.pattern)
+        match place.kind:
+            case "begin":
+                return self._go_to_step(0)
+            case "end":
+                run.finish()
+                return self._go_to_step(run.steps_available, f"end of the run{self._verdict()}")
+            case "violation":
+                return self.to_violation()
+            case "message":
+                return self._to_message(place.number)
+            case "time":
+                step = run.step_at(place.number)
+                if step is None:
+                    raise NotReached(f"the run ends at {format_seconds(run.at_us(run.steps_available))}")
+                return self._go_to_step(step)
+        return self._to_step(place.number)
+
+    def _to_step(self, step: int) -> Answer:
+        if not self.run.advance_to(step):
+            raise NotReached(f"the run ends at step {self.run.steps_available:,}{self._verdict()}")
+        return self._go_to_step(step)
+
+    def _to_next(self, pattern: Pattern) -> Answer:
+        hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stand > self.step), None)
+        if hit is None:
+            raise NotReached(self._not_found_text(pattern))
+        return self._go_to_hit(hit)
+
+    def _go_to_hit(self, hit: Hit) -> Answer:
+        answer = self._go_to_step(
+            hit.stand, hit.text if hit.stand == hit.step else f"before step {hit.step}: {hit.text}"
+        )
+        self._current_hit = hit
+        return answer
+
+    def to_violation(self) -> Answer:
+        """Go to the next violation in the trace, or to the last one if none follows. Raise `NotReached`."""
+        self.run.finish()
+        if self.run.violation is None:
+            raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
+        if violations := list_violations(self.run.trace):
+            step, violation = next((one for one in violations if one[0] > self.step), violations[-1])
+            return self._go_to_step(step, violation_text(violation.light, violation.evidence))
+        return self._go_to_step(
+            self.run.violation_step, violation_text(self.run.violation.light, self.run.violation.evidence)
+        )
+
+    def _to_message(self, number: int) -> Answer:
+        message = self.run.find_message(number)
+        if message is None:
+            raise NotReached(self._no_message_text(number))
+        end = message.taken or message.lost
+        if end is None:
+            raise NotReached(f"m{number} is still in flight when the run ends")
+        return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.trace, number)), number))
+
+    def _move(self, asked: debug_commands.Move) -> Answer:
+        if self.step + asked.steps < 0:
+            raise NotReached(f"cannot go back {-asked.steps} from step {self.step}: the run starts at step 0")
+        return self._to_step(self.step + asked.steps)
+
+    def _continue(self, asked: debug_commands.Continue) -> Answer:
+        """Move forward by a duration, or to the end of the run."""
+        place = (
+            debug_commands.RunPosition("time", self.run.at_us(self.step) + asked.for_us)
+            if asked.for_us
+            else debug_commands.RunPosition("end")
+        )
+        return self._to(debug_commands.GoTo(place))
+
+    def _verdict(self) -> str:
+        found = self.run.violation
+        return "" if found is None else f"; {violation_text(found.light, found.evidence)}"
+
+    def _not_found_text(self, pattern: Pattern) -> str:
+        since = f" after step {self.step:,}" if self.step else ""
+        return f"no match for '{pattern.text}'{since} (the run ends at step {self.run.steps_available:,})"
+
+    # ---- questions ----------------------------------------------------------------------------------------------
+
+    def _find(self, asked: debug_commands.Find) -> Answer:
+        """List the matches from the current step to the end of the run."""
+        found = list(self.run.hits(asked.pattern, self.step))
+        if not found:
+            return self._answer_with(self._not_found_text(asked.pattern))
+        matches = [
+            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]
+        ]
+        more = [f"and {len(found) - FOUND_MAX:,} more"] if len(found) > FOUND_MAX else []
+        return self._answer_with(*matches, *more, hits=found[:FOUND_MAX])
+
+    def _why(self, asked: debug_commands.Why) -> Answer:
+        reasons = render_reasons(self.explain(asked))
+        if not reasons:
+            raise NotReached(self._no_reason_text(asked))
+        width = len(str(max(reason.step for reason in reasons)))
+        return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
+
+    def explain(self, asked: debug_commands.Why) -> list[Claim]:
+        """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
+        trace = self.run.trace
+        if asked.violation:
+            return self._why_violated()
+        if asked.message:
+            self.run.find_message(asked.message)
+            return why_message(trace, asked.message)
+        if asked.step is not None:
+            if not self.run.advance_to(asked.step):
+                raise NotReached(f"the run ends at step {self.run.steps_available:,}")
+            return why_step(trace, asked.step)
+        if asked.pattern is not None:
+            if not self.step:  # nothing has happened at step 0, so the question is about the whole run
+                self.run.finish()
+            return why_newest(trace, asked.pattern, self.run.nodes, self.step or self.run.steps_available)
+        if self._current_hit is not None and self._current_hit.stand < self._current_hit.step:
+            return why_hit(trace, self._current_hit)
+        return why_step(trace, self.step)
+
+    def _why_violated(self) -> list[Claim]:
+        """Explain the violation at the current step, or else the one that `to violation` goes to."""
+        trace = self.run.trace
+        if self.step not in dict(list_violations(trace)):
+            self.to_violation()
+        found = self.run.violation
+        violation = dict(list_violations(trace)).get(self.step)
+        assert found is not None, "the current step is that of a violation"
+        if violation is not None and not found.witness:
+            return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes)
+        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in found.observations]
+        witnesses = witnesses or [Witnessed(self.step, "", line) for line in found.witness]
+        named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
+        causes = (
+            why_step(trace, self.step)
+            if trace.at(self.step)
+            else describe_nodes(trace, named or self.run.nodes, self.step)
+        )
+        return [InvariantViolated(self.step, found.light, found.evidence), *witnesses, *causes]
+
+    def _step_of(self, cited: CitedObservation) -> int:
+        step = self.run.step_at(cited.at_us)
+        return self.step if step is None else step
+
+    def _no_reason_text(self, asked: debug_commands.Why) -> str:
+        if asked.message:
+            return self._no_message_text(asked.message)
+        if asked.pattern is not None:
+            step = self.step or self.run.steps_available
+            gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)
+            if gaps:
+                no_match = f"the trace has no '{asked.pattern.text}' up to step {step}"
+                return f"{no_match}, but it is incomplete; {render(gaps[0])}"
+            return f"no match for '{asked.pattern.text}' up to step {step}{self._later_hint(asked.pattern)}"
+        return f"step {self.step if asked.step is None else asked.step}: {NO_TURN_TEXT}"
+
+    def _no_message_text(self, number: int) -> str:
+        """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
+        turn = self.run.trace.handler_of(number)
+        if turn is None or turn.took not in _NUMBERED:
+            return f"there is no message m{number} in {self.run.steps_available:,} steps"
+        return f"m{number} is {_NUMBERED[turn.took]} {turn.node}, not a message"
+
+    def _later_hint(self, pattern: Pattern) -> str:
+        """Suggest a later step at which the pattern matches, for a question that was asked too early."""
+        matches: list[tuple[int, str]] = []
+        if pattern.what == "commit" and pattern.value:
+            for node in resolve_targets(self.run.trace, pattern.of or ("leader",), self.run.nodes, self.step)[:1]:
+                step = self.run.first_step_with_index(node, int(pattern.value))
+                matches = [] if step is None else [(step, f"{node} appends entry {pattern.value}")]
+        if not matches:
+            matches = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
+        return "".join([f". Try 'to {step}': {text}" for step, text in matches]) or ", or later"
+
+    def _show(self, asked: debug_commands.Show) -> Answer:
+        self._check_nodes(asked.nodes)
+        members = self.run.nodes
+        trace = self.run.trace
+        nodes = resolve_targets(trace, asked.nodes, members, self.step) if asked.nodes else members
+        if asked.part in FIELDS:
+            return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
+        if asked.part:
+            return self._answer_with(*self._describe_state(nodes, asked.part))
+        return self._answer_with(
+            *([render(node_status(trace, node, self.step)) for node in nodes] or ["no leader at this step"])
+        )
+
+    def _field_text(self, node: NodeId, field: str) -> str:
+        trace = self.run.trace
+        value = trace.value(node, field, self.step) if trace.gap_at(node, self.step) is None else "unknown"
+        return f"{node}  {field} {value}"
+
+    def _describe_state(self, nodes: Sequence[NodeId], part: str) -> Iterable[str]:
+        """List one part of each node's state at the current step. A trace can provide only the log."""
+        if part != "log":
+            raise UsageError(f"'{part}' is available only in a simulated run; 'show n1 log' works here")
+        return [
+            line
+            for node in nodes
+            for line in (f"{node} {part}", *describe_recorded_log(self.run.trace, node, self.step))
+        ]
+
+    def _export(self, asked: debug_commands.Export) -> Answer:
+        self.run.finish()
+        trace = self.run.trace
+        steps = self.run.steps_available
+        first = asked.first
+        last = min(asked.last or steps, steps)
+        if first > last:
+            raise UsageError(f"no steps from {first} to {last}: the run has {steps:,} steps")
+        if asked.format not in self.formats:
+            raise UsageError(f"unsupported format {asked.format!r} (choose from {', '.join(self.formats)})")
+        export = self.formats[asked.format](trace, first, last)
+        if asked.file == "-":
+            return self._answer_with(*export.document.splitlines())
+        self._write(asked.file, export.document.encode())
+        notes = [f"  {note}" for note in notes_for(asked.format, export)]
+        return self._answer_with(f"{asked.file}: exported steps {first} to {last}", *notes)
+
+    handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
+        debug_commands.GoTo: _to,
+        debug_commands.Move: _move,
+        debug_commands.Continue: _continue,
+        debug_commands.Find: _find,
+        debug_commands.Why: _why,
+        debug_commands.Show: _show,
+        debug_commands.Export: _export,
+    }

@@ -1,0 +1,46 @@
+"""Explains a rejected vote: the rule that applied, and the input that last changed the state that the rule reads."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from cluster.causes.claims import Claim, VoteRejected
+from cluster.causes.observations import claim_of_turn, gap_claim
+from cluster.causes.trace import Gap, RunTrace
+from cluster.core.raft.ready import VoteDecided
+from cluster.core.raft.reasons import VoteRule
+from cluster.core.types import NodeId
+from cluster.telemetry.turns import Turn
+
+# The field of `turns.FIELDS` that each rejecting rule reads.
+RULES: Final[dict[VoteRule, str]] = {
+    VoteRule.LOG_BEHIND: "last_index",
+    VoteRule.ALREADY_VOTED: "vote",
+    VoteRule.LEADER_KNOWN: "leader",
+    VoteRule.TERM_STARTED: "term",
+    VoteRule.STALE_TERM: "term",
+    VoteRule.LEADER_LEASE: "leader_heard_us",
+    VoteRule.RESTART_LEASE: "leader_heard_us",
+    VoteRule.OWN_LEASE: "role",
+}
+
+
+def why_vote_rejected(trace: RunTrace, nodes: tuple[NodeId, ...], step: int) -> list[Claim]:
+    """Explain the newest rejection by one of `nodes` (empty: by any node) up to `step`, if there was one."""
+    for turn in reversed(trace.turns):
+        if turn.step > step or (nodes and turn.node not in nodes):
+            continue
+        for report in turn.reports:
+            if isinstance(report, VoteDecided) and not report.granted:
+                return _why_rejected(trace, turn, report)
+    return []
+
+
+def _why_rejected(trace: RunTrace, turn: Turn, report: VoteDecided) -> list[Claim]:
+    message = turn.trigger if trace.message(turn.trigger) is not None else 0
+    rejected = VoteRejected(turn.step, turn.node, report.candidate, report.term, report.pre, message, report.cause)
+    field = None if report.cause is None else RULES.get(report.cause.code)
+    changed = None if field is None else trace.change_before(turn, field)
+    if changed is None:
+        return [rejected]
+    return [rejected, gap_claim(changed, turn.step) if isinstance(changed, Gap) else claim_of_turn(trace, changed)]

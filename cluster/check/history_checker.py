@@ -1,0 +1,351 @@
+"""Checks a complete history for linearizability, one key at a time.
+
+Each key goes through up to three algorithms:
+1. `distinct_values` accepts a register without repeated writes in a single pass.
+2. `register_checker` tracks all configurations of a register, which is fast at moderate concurrency.
+3. `linearizations` searches depth-first. It handles appends, and registers that are too hard for step 2.
+
+Without a stated initial value, a key is violated only if no candidate from `initial_values` makes it linearizable.
+
+Invariants:
+- Keys are checked round-robin in slices of bounded work, so a hard key cannot hide an easy violation on another key.
+- The step limit bounds memory. A key that it leaves undecided is reported as unknown, with the reason.
+- A violation names the shortest non-linearizable prefix of its key. If a limit prevents proving minimality, it names a
+  prefix that is certainly non-linearizable.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import deque
+from collections.abc import Callable, Sequence
+
+import msgspec
+
+from cluster.check.distinct_values import prove_linearizable
+from cluster.check.excerpt import BudgetedChecker, build_excerpt, drop_older_operations, prove_stale_read
+from cluster.check.initial_values import UNSTATED, infer_initial_values, normalize_initial_value
+from cluster.check.linearizations import LinearizationGraph, LinearizationSearch
+from cluster.check.mixed_spellings import reject_mixed_spellings
+from cluster.check.models import State, normalize_values
+from cluster.check.operations import NEVER, Operation, Operations, history_prefix
+from cluster.check.register_checker import RegisterChecker
+from cluster.check.search import SearchLimitExceeded, find_shortest_failing_prefix
+from cluster.check.unwritten_values import find_unwritten_read
+from cluster.check.violation import OK, UNKNOWN, VIOLATED
+
+LINEARIZABLE = "linearizable"
+NOT_LINEARIZABLE = "not-linearizable"
+SLICE_STEPS = 500
+# A step costs about 20 microseconds, and 300 bytes at most.
+STEPS_MAX = 200_000
+_PREFIX_STEPS = 2_000
+# In longer histories, only the last `_EXCERPT` operations of a prefix are searched, for at most `_PLACES_MAX` prefixes.
+_WHOLE_MAX = 1_000
+_EXCERPT = 25
+_PLACES_MAX = 100
+_STUCK_TURNS = 20
+# Steps per operation that even an easy search takes. They do not count against the limit.
+_EASY_STEPS = 2
+
+Progress = Callable[[int, int], None]  # receives the operations checked and the search steps taken so far
+
+
+class KeyViolation(msgspec.Struct, frozen=True):
+    """A non-linearizable prefix of one key's history.
+
+    Attributes:
+        place: The position at which the prefix ends.
+        operation: The operation that completed at that position.
+        grows: Whether the key has appends.
+        starts: The initial values that were tried.
+    """
+
+    key: str
+    place: int
+    operation: Operation
+    grows: bool
+    starts: tuple[State, ...] = (None,)
+
+
+class HistoryResult(msgspec.Struct, frozen=True):
+    """The result of checking a history.
+
+    Attributes:
+        verdict: "linearizable", "not-linearizable" or "unknown".
+        findings: At most one violation per key, earliest first.
+        undecided: The reason for each key whose result is unknown.
+        steps: The work done, which is the same on every machine.
+        first_values: For each key that is linearizable only if it did not start absent, the initial values that work.
+    """
+
+    verdict: str
+    findings: tuple[KeyViolation, ...]
+    undecided: dict[str, str]
+    steps: int
+    first_values: dict[str, tuple[State, ...]] = {}
+
+
+class KeyChecker:
+    """The resumable check of one key. Call `advance` until `state` is set.
+
+    Attributes:
+        state: "" while undecided, then "ok", "violated" (which sets `place`) or "unknown" (which sets `reason`).
+        starts: The candidate initial values.
+        explaining: The initial values from which the history was found linearizable.
+        why_unproven: If set, the reason why a violation would be inconclusive.
+        patient: Whether the depth-first search is in use, whose steps consume memory.
+    """
+
+    def __init__(
+        self, key: str, operations: Sequence[Operation], grows: bool, starts: Sequence[State] = (None,)
+    ) -> None:
+        self.key = key
+        self.operations = operations
+        self.grows = grows
+        self.starts = tuple(starts)
+        self.state = self.reason = self.why_unproven = ""
+        self.explaining: tuple[State, ...] = ()
+        self.place = NEVER
+        self.steps = 0
+        self.patient = grows
+        if not grows and prove_linearizable(operations, self.starts[0]):
+            self.state = OK
+            self.explaining = self.starts[:1]
+            self.steps = len(operations)
+        self._register_checker = None if grows or self.state else RegisterChecker(operations, starts)
+        self._orders: LinearizationGraph | None = None
+        self._search: LinearizationSearch | None = None
+        self._untried_first_values = list(starts)
+        self._unwritten_read_at = NEVER  # position of the first read of a value that was never written
+        self._stuck_at = -1  # position of the completion that the search has not passed yet
+        self._stuck_turns = 0
+
+    @property
+    def searched(self) -> bool:
+        """Whether the depth-first search has started."""
+        return self._orders is not None
+
+    @property
+    def operations_checked(self) -> int:
+        """The number of completions processed so far."""
+        return len(self.operations) if self.state or self._register_checker is None else self._register_checker.returned
+
+    def advance(self, steps: int) -> None:
+        if self._register_checker is None:
+            self._search_order(steps)
+            return
+        before = self._register_checker.steps
+        self._register_checker.advance(steps)
+        self.steps += self._register_checker.steps - before
+        if self._register_checker.state == UNKNOWN:
+            # Too hard for the register checker: later slices use the depth-first search.
+            stuck = self._register_checker.place
+            self._register_checker = None
+            self.patient = True
+            if stuck > 0:
+                self._seek_violation_near(stuck)
+        elif self._register_checker.state:
+            self.state = self._register_checker.state
+            self.place = self._register_checker.place
+            self.explaining = self._register_checker.explaining
+            self._register_checker = None
+
+    def give_up(self, reason: str) -> None:
+        """Stop as unknown, or as violated if a read of an unwritten value was already found."""
+        self.state = UNKNOWN
+        self.reason = reason
+        if self._unwritten_read_at < NEVER:
+            self.state = VIOLATED
+            self.place = self._unwritten_read_at
+        self._orders = self._search = None
+
+    def _search_order(self, steps: int) -> None:
+        """Continue the depth-first search, trying one initial value after another."""
+        try:
+            orders = self._orders = self._orders or self._orders_to_search()
+        except SearchLimitExceeded as hard:
+            self.give_up(str(hard))
+            return
+        search = self._search = self._search or LinearizationSearch(orders, self._untried_first_values.pop(0))
+        before = search.steps
+        explained = search.advance(steps)
+        self.steps += search.steps - before
+        if explained is None:
+            self._try_excerpt_when_stuck(search.stuck)
+            return
+        self._search = None
+        if explained:
+            self.explaining += (search.start,)
+        if explained and self._unwritten_read_at < NEVER:
+            self.state = VIOLATED
+            self.place = self._unwritten_read_at
+        elif self.explaining[:1] == self.starts[:1] or (self.explaining and not self._untried_first_values):
+            self.state = OK
+        elif not self._untried_first_values:
+            self.state = VIOLATED
+            self.place = self._find_first_violation(search.stuck)
+        self._orders = None if self.state else orders
+
+    def _try_excerpt_when_stuck(self, stuck: int) -> None:
+        """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_TURNS` slices."""
+        if stuck != self._stuck_at:
+            self._stuck_at = stuck
+            self._stuck_turns = 0
+        self._stuck_turns += 1
+        if self._stuck_turns == _STUCK_TURNS:
+            self._seek_violation_near(stuck)
+
+    def _seek_violation_near(self, stuck: int) -> None:
+        """In a long history, record a violation if an excerpt proves one at or soon after position `stuck`."""
+        if len(self.operations) > _WHOLE_MAX:
+            ends = sorted(o.ended for o in self.operations if o.outcome == "ok" and o.ended >= stuck)
+            place = self._first_violation_near(stuck, ends[:_PLACES_MAX])
+            if place:
+                self.state = VIOLATED
+                self.place = place
+                self._orders = self._search = None
+
+    def _orders_to_search(self) -> LinearizationGraph:
+        """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
+        found = find_unwritten_read(self.operations, self.starts)
+        self._unwritten_read_at = found.ended if found else NEVER
+        return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
+
+    def _find_first_violation(self, certain: int) -> int:
+        """Return the position that ends the shortest non-linearizable prefix.
+
+        The search of the whole history reached position `certain`. A prefix may get further, because operations that
+        complete after it are still pending there.
+        """
+        ends = {o.ended for o in self.operations if o.outcome in ("ok", "fail")}
+        places = sorted(place for place in ends if certain <= place < min(self._unwritten_read_at, NEVER))
+        if len(self.operations) > _WHOLE_MAX:
+            # If the excerpts are inconclusive, report the completion that the search could not pass.
+            return self._first_violation_near(certain, places[:_PLACES_MAX]) or certain
+
+        def explained(length: int) -> bool:
+            return _is_prefix_linearizable(self.operations, places[length - 1], self.starts) is not False
+
+        reach = 1  # the position is usually close, so search exponentially before bisecting
+        while reach < len(places) and explained(reach):
+            reach = 2 * reach + 1
+        return places[find_shortest_failing_prefix(min(reach, len(places)), explained) - 1]
+
+    def _first_violation_near(self, certain: int, places: Sequence[int]) -> int:
+        """Return the first of `places` at which an excerpt around `certain` proves a violation, or 0."""
+        at = bisect_left(self.operations, certain, key=lambda o: o.begun)
+        near, skipped = drop_older_operations(self.operations[: at + _PLACES_MAX], at)
+        starts = None if skipped else self.starts
+        checker = BudgetedChecker(self.grows)
+        for place in places:
+            known = history_prefix(near, place)
+            last = next((n for n, o in enumerate(known) if o.ended == place), -1)
+            if not self.grows and last >= 0 and prove_stale_read(known, last, starts):
+                return place
+            if checker.is_linearizable(build_excerpt(known, len(known) - _EXCERPT, starts)) is False:
+                return place
+        return 0
+
+
+def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts: Sequence[State]) -> bool | None:
+    """Return whether the history up to position `place` is linearizable, or None if a limit was reached."""
+    try:
+        orders = LinearizationGraph(history_prefix(operations, place))
+    except SearchLimitExceeded:
+        return None
+    return LinearizationSearch(orders, starts[0], starts[1:]).advance(_PREFIX_STEPS)
+
+
+def check_history(
+    operations: Operations, steps_max: int = STEPS_MAX, initial: State = None, tell: Progress | None = None
+) -> HistoryResult:
+    """Check every key of a history for linearizability.
+
+    Args:
+        steps_max: The search steps allowed beyond those of an easy search.
+        initial: The initial value of every key as EDN text, None for absent, or `UNSTATED`.
+        tell: A callback that periodically receives the progress.
+
+    Raises:
+        Malformed: A value does not fit the model, or is spelled in two ways.
+    """
+    reject_mixed_spellings(operations.by_key)
+    key_checks = [
+        _build_key_checker(key, own, operations.model, None if key in operations.emptied else initial)
+        for key, own in operations.by_key.items()
+    ]
+    spent = _run_round_robin(
+        key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), tell
+    )
+    for key_check in key_checks:
+        if key_check.why_unproven and key_check.state == VIOLATED:
+            key_check.state = UNKNOWN
+            key_check.reason = key_check.why_unproven
+    violated = sorted(
+        (key_check for key_check in key_checks if key_check.state == VIOLATED), key=lambda key_check: key_check.place
+    )
+    findings = tuple(
+        KeyViolation(key_check.key, key_check.place, _violating_operation(key_check), key_check.grows, key_check.starts)
+        for key_check in violated
+    )
+    first_values = {
+        key_check.key: key_check.explaining
+        for key_check in key_checks
+        if key_check.state == OK and key_check.starts[0] not in key_check.explaining
+    }
+    undecided = {key_check.key: key_check.reason for key_check in key_checks if key_check.state == UNKNOWN}
+    undecided |= {
+        key: f"linearizable only if the initial value was {' or '.join(value or 'nil' for value in values)}"
+        for key, values in first_values.items()
+    }
+    if findings:
+        verdict = NOT_LINEARIZABLE
+    elif undecided or not operations.completed:
+        verdict = UNKNOWN
+    else:
+        verdict = LINEARIZABLE
+    return HistoryResult(verdict, findings, undecided, spent, first_values)
+
+
+def _build_key_checker(key: str, operations: Sequence[Operation], model: str, initial: State) -> KeyChecker:
+    grows = normalize_values(operations, model)
+    if initial != UNSTATED:
+        return KeyChecker(key, operations, grows, (normalize_initial_value(initial, operations, model),))
+    try:
+        return KeyChecker(key, operations, grows, infer_initial_values(operations))
+    except SearchLimitExceeded as hard:
+        key_check = KeyChecker(key, operations, grows)
+        key_check.why_unproven = str(hard)
+        return key_check
+
+
+def _run_round_robin(
+    key_checks: list[KeyChecker], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
+) -> int:
+    """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
+    waiting = deque(key_check for key_check in key_checks if not key_check.state)
+    spent = 0
+    operations_judged = sum(key_check.operations_checked for key_check in key_checks if key_check.state)
+    limit = steps_max + _EASY_STEPS * sum(len(key_check.operations) for key_check in key_checks)
+    while waiting:
+        key_check = waiting.popleft()
+        before = key_check.steps
+        checked_before = key_check.operations_checked
+        if key_check.searched and decided():
+            key_check.give_up("search stopped after a violation was found on another key")
+            continue
+        key_check.advance(SLICE_STEPS)
+        spent += key_check.steps - before if key_check.patient else 0
+        operations_judged += key_check.operations_checked - checked_before
+        if tell is not None:
+            tell(operations_judged, spent)
+        if not key_check.state and key_check.patient and spent >= limit:
+            key_check.give_up(f"search limit of {steps_max} steps reached")
+        elif not key_check.state:
+            waiting.append(key_check)
+    return sum(key_check.steps for key_check in key_checks)
+
+
+def _violating_operation(key_check: KeyChecker) -> Operation:
+    return next(o for o in key_check.operations if o.ended == key_check.place)

@@ -1,0 +1,171 @@
+"""The protocol settings that `set NAME VALUE` changes, and the injected bugs among them.
+
+Invariants:
+- A value of the wrong type or out of range is rejected before anything changes.
+- A setting may inject a bug, but can never prevent a process from starting.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+import msgspec
+
+from cluster.commands.normalization import ON_OFF_WORDS, match_name
+from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
+from cluster.commands.words import Word, did_you_mean, invalid_word
+from cluster.core.errors import UsageError
+from cluster.core.policy import ClientPolicy, DetectPolicy, GossipPolicy, Policy, RaftPolicy
+from cluster.core.types import MS, NODES_MAX, SECOND
+
+_DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPolicy] = {
+    "raft": RaftPolicy(),
+    "gossip": GossipPolicy(),
+    "detect": DetectPolicy(),
+    "client": ClientPolicy(),
+}
+# Every boolean in these sections injects a bug: a safeguard when it is off, any other field when it is on.
+_SECTIONS_WITH_BUGS = ("raft", "client")
+_SAFEGUARDS = ("pre_vote", "check_quorum")
+DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
+
+# A value that matches is stored as it was typed. Other values are rewritten in canonical form.
+_KEPT_AS_WRITTEN = re.compile(r"[A-Za-z0-9.µ]+\Z")
+
+# Inclusive limits. With a timer below a millisecond, a node would do nothing else.
+_DURATION_US = (MS, 3_600 * SECOND)
+_RANGES: dict[str, tuple[float, float]] = {
+    "inflight_max": (1, 4_096),
+    "snapshot_every": (1, 10_000_000),
+    "snapshot_trailing": (0, 10_000_000),
+    "fanout": (1, NODES_MAX),
+    "random_entries": (0, NODES_MAX),
+    # Deltas and digests share one datagram, and the default already fills it.
+    "mtu_bytes": (512, GossipPolicy().mtu_bytes),
+    "threshold": (0.1, 1_000.0),
+    "window": (2, 10_000),
+    "attempts": (1, 16),
+}
+
+
+def setting_sections() -> dict[str, str]:
+    """Map each setting to its policy section: "raft", "gossip", "detect" or "client". Setting names are unique."""
+    return {field: part for part, policy in _DEFAULT_POLICIES.items() for field in policy.__struct_fields__}
+
+
+def validate_setting(toggle: Word, value: Word) -> tuple[str, str]:
+    """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
+    known = setting_sections()
+    field = match_name(toggle.text, known)
+    if field is None:
+        raise invalid_word(toggle, "a known setting", known)
+    parsed = _parse_value(field, value.text)
+    if parsed is None:
+        raise invalid_word(value, f"a valid value for {field}: {_expected_values_text(field)}")
+    if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(parsed, str):
+        return field, value.text
+    return field, _format_value(field, parsed)
+
+
+def _format_value(field: str, value: bool | int | float | str) -> str:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, bool):
+        return "on" if value else "off"
+    return write_duration(int(value)) if field.endswith("_us") else write_number(value)
+
+
+def with_setting(policy: Policy, toggle: str, value: str) -> Policy:
+    """Return a copy of `policy` with one setting changed. Raises `UsageError` for an invalid value."""
+    part = setting_sections()[toggle]
+    read = _parse_value(toggle, value)
+    if read is None:
+        raise UsageError(f"{value!r} is not a valid value for {toggle}: {_expected_values_text(toggle)}")
+    changed = msgspec.structs.replace(getattr(policy, part), **{toggle: read})
+    if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
+        least = write_duration(changed.election_min_us)
+        most = write_duration(changed.election_max_us)
+        raise UsageError(
+            f"election_min_us ({least}) would exceed election_max_us ({most}): change the other setting first"
+        )
+    return msgspec.structs.replace(policy, **{part: changed})
+
+
+def bug_settings() -> dict[str, str]:
+    """Map each injectable bug to the value of its setting that enables it, such as "pre_vote" -> "off"."""
+    fields = (
+        field
+        for field, part in setting_sections().items()
+        if part in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
+    )
+    return {field: "off" if field in _SAFEGUARDS else "on" for field in fields}
+
+
+def check_bug_names(names: Iterable[str]) -> None:
+    """Raise `UsageError`, with the valid choices, if any name is not an injectable bug."""
+    known = bug_settings()
+    for name in names:
+        if name not in known:
+            raise UsageError(f"unknown bug {name!r}{did_you_mean(name, known)}; choose from {', '.join(sorted(known))}")
+
+
+def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
+    """Return a copy of `policy` with the named bugs injected."""
+    for name in names:
+        policy = with_setting(policy, name, bug_settings()[name])
+    return policy
+
+
+def bugs_in(policy: Policy) -> tuple[str, ...]:
+    """Return the names of the bugs that `policy` injects."""
+    parts = setting_sections()
+    return tuple(
+        name
+        for name, setting in bug_settings().items()
+        if getattr(getattr(policy, parts[name]), name) is (setting == "on")
+    )
+
+
+def _default(toggle: str) -> bool | int | float | str:
+    found: bool | int | float | str = getattr(_DEFAULT_POLICIES[setting_sections()[toggle]], toggle)
+    return found
+
+
+def _parse_value(toggle: str, text: str) -> bool | int | float | str | None:
+    default = _default(toggle)
+    if isinstance(default, bool):
+        answer = ON_OFF_WORDS.get(text.lower())
+        return None if answer is None else answer == "on"
+    if isinstance(default, str):
+        return match_name(text, DETECTOR_NAMES)
+    if toggle.endswith("_us"):
+        return _in_range_or_none(read_duration(text), _DURATION_US)
+    number = _in_range_or_none(read_number(text), _RANGES[toggle])
+    if number is None or isinstance(default, float):
+        return number
+    return int(number) if number == int(number) else None
+
+
+def _in_range_or_none(value: float | None, limits: tuple[float, float]) -> float | None:
+    return value if value is not None and limits[0] <= value <= limits[1] else None
+
+
+def _expected_values_text(toggle: str) -> str:
+    default = _default(toggle)
+    if isinstance(default, bool):
+        return "on or off"
+    if isinstance(default, str):
+        return ", ".join(DETECTOR_NAMES)
+    if toggle.endswith("_us"):
+        return "a duration such as 150ms, between 1ms and 1h"
+    kind = "a number" if isinstance(default, float) else "a whole number"
+    return f"{kind} between {_RANGES[toggle][0]:g} and {_RANGES[toggle][1]:g}"
+
+
+def setting_values(toggle: str) -> tuple[str, ...]:
+    """Return a setting's possible values for completion, or () if it is numeric."""
+    default = _default(toggle)
+    if isinstance(default, bool):
+        return ("on", "off")
+    return DETECTOR_NAMES if isinstance(default, str) else ()

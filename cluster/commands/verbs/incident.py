@@ -1,0 +1,246 @@
+"""Commands that exist only in incident runs: dropping or delaying responses, arming failpoints, and typing text."""
+
+from __future__ import annotations
+
+import re
+
+from cluster.commands.command import BaseCommand
+from cluster.commands.line_reader import Line, parse_duration_word, parse_target_list
+from cluster.commands.normalization import match_name
+from cluster.commands.quantities import write_duration
+from cluster.commands.verb import Verb
+from cluster.commands.words import ParseError, incomplete_command, invalid_word
+from cluster.core.types import Micros
+
+HITS_MAX = 1_000
+TEXT_CHARS_MAX = 200
+ACTIONS = ("pause", "crash", "term", "delay")
+_NEED_TIME = ("pause", "delay")
+_COUNT = re.compile(r"[1-9][0-9]{0,3}\Z")
+_FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
+
+
+class ResponseCommand(BaseCommand, frozen=True):
+    """A fault on the responses to the next `hits` calls from `caller` to `called`. The calls still take effect.
+
+    If `field` is set, only calls in which it has one of `values` match, and `hits` applies to each value.
+    """
+
+    caller: str
+    called: str
+
+    @property
+    def link(self) -> str:
+        return f"{self.caller} > {self.called}"
+
+
+class DropResponse(ResponseCommand, frozen=True):
+    hits: int = 1
+    field: str = ""
+    values: tuple[str, ...] = ()
+
+    def canonical(self) -> str:
+        return f"drop-response {self.link}{_format_call_filter(self)}"
+
+    def predicted_effect(self) -> str:
+        return f"{self.called} handles {_describe_calls(self)}, but no response arrives."
+
+
+class HoldResponse(ResponseCommand, frozen=True):
+    """Delays the responses by `hold_us`."""
+
+    hold_us: Micros
+    hits: int = 1
+    field: str = ""
+    values: tuple[str, ...] = ()
+
+    def canonical(self) -> str:
+        return f"hold-response {self.link} {write_duration(self.hold_us)}{_format_call_filter(self)}"
+
+    def predicted_effect(self) -> str:
+        late = write_duration(self.hold_us)
+        return f"{self.called} handles {_describe_calls(self)}, but responds {late} late."
+
+
+class Arm(BaseCommand, frozen=True):
+    """Makes a process "pause", "crash", "term" or "delay" when it next reaches a failpoint.
+
+    `for_us` is how long it is paused, down or delayed. After a crash or termination, 0 means that it stays down.
+    """
+
+    failpoint: str
+    process: str
+    action: str
+    for_us: Micros = 0
+
+    def canonical(self) -> str:
+        lasts = f" {write_duration(self.for_us)}" if self.for_us else ""
+        return f"arm {self.failpoint}@{self.process} {self.action}{lasts}"
+
+    def predicted_effect(self) -> str:
+        length = write_duration(self.for_us) if self.for_us else ""
+        return f"When {self.process} next reaches {self.failpoint}, it {_describe_action(self.action, length)}."
+
+
+class Type(BaseCommand, frozen=True):
+    """Inserts text at the user's cursor in an editor process."""
+
+    editor: str
+    text: str
+
+    def canonical(self) -> str:
+        return f"type {self.editor} {self.text}"
+
+    def predicted_effect(self) -> str:
+        return f"{self.editor} inserts {self.text!r} as user input."
+
+
+def _format_call_filter(command: DropResponse | HoldResponse) -> str:
+    count = f" {command.hits}" if command.hits > 1 else ""
+    return f"{count} {command.field}={','.join(command.values)}" if command.field else count
+
+
+def _describe_calls(command: DropResponse | HoldResponse) -> str:
+    calls = "the next call" if command.hits == 1 else f"the next {command.hits} calls"
+    text = f"{calls} from {command.caller}"
+    if not command.field:
+        return text
+    which = "for each of" if len(command.values) > 1 else "with"
+    return f"{text} {which} {command.field}={','.join(command.values)}"
+
+
+def _describe_action(action: str, length: str) -> str:
+    back = f" and restarts after {length}" if length else " and stays down"
+    return {
+        "pause": f"pauses there (SIGSTOP) for {length}",
+        "delay": f"is delayed there by {length}; its other tasks keep running",
+        "crash": f"crashes there (SIGKILL){back}",
+        "term": f"is terminated there (SIGTERM){back}",
+    }[action]
+
+
+def _caller_and_called(line: Line) -> tuple[str, str]:
+    caller = _one_process(line)
+    between = line.take("'>' and the called process")
+    if between.text != ">":
+        raise invalid_word(between, "'>' and the called process")
+    return caller, _one_process(line)
+
+
+def _one_process(line: Line) -> str:
+    word = line.take(line.dialect.one)
+    atoms = parse_target_list(line, word)
+    if len(atoms) > 1:
+        raise invalid_word(word, "a single process: name one caller and one callee")
+    return atoms[0]
+
+
+def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
+    """Parse the trailing `[N] [FIELD=V,V]` into (hits, field, values)."""
+    hits = 1
+    if line.words and line.words[0].text.isdigit():
+        word = line.words.pop(0)
+        if not _COUNT.match(word.text) or int(word.text) > HITS_MAX:
+            raise invalid_word(word, f"a number of calls, 1 to {HITS_MAX}")
+        hits = int(word.text)
+    if not line.words:
+        return hits, "", ()
+    word = line.words.pop(0)
+    found = _FIELD.match(word.text)
+    values = tuple(value.strip() for value in found[2].split(",")) if found is not None else ()
+    if found is None or not all(values):
+        raise invalid_word(word, "a number of calls, or FIELD=VALUE such as payment=p-01")
+    line.end()
+    return hits, found[1], values
+
+
+def _read_drop_response(line: Line) -> DropResponse:
+    caller, called = _caller_and_called(line)
+    return DropResponse(caller, called, *_parse_call_filter(line))
+
+
+def _read_hold_response(line: Line) -> HoldResponse:
+    caller, called = _caller_and_called(line)
+    expected = "a delay such as 800ms"
+    hold_us = parse_duration_word(line.take(expected), expected)
+    return HoldResponse(caller, called, hold_us, *_parse_call_filter(line))
+
+
+def _arm(line: Line) -> Arm:
+    known = line.dialect.failpoints
+    where = line.take("a failpoint of this incident")
+    failpoint = match_name(where.text, known)
+    if failpoint is None:
+        raise invalid_word(where, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
+    expected = f"{', '.join(ACTIONS[:-1])} or {ACTIONS[-1]}"
+    action = line.take(expected)
+    if action.key not in ACTIONS:
+        raise invalid_word(action, expected, ACTIONS)
+    for_us = 0
+    if line.words:
+        for_us = parse_duration_word(line.words.pop(0), "a duration such as 2s")
+    elif action.key in _NEED_TIME:
+        raise incomplete_command(line.text, "a duration such as 2s")
+    line.end()
+    point, _, process = failpoint.partition("@")
+    return Arm(point, process, action.key, for_us)
+
+
+def _type(line: Line) -> Type:
+    known = line.dialect.editors
+    where = line.take("an editor of this run")
+    editor = match_name(where.text, known)
+    if editor is None:
+        raise invalid_word(where, f"an editor of this run ({', '.join(known) or 'it has none'})", known)
+    if not line.words:
+        raise incomplete_command(line.text, "the text to type")
+    text = " ".join(line.remainder().split())
+    if len(text) > TEXT_CHARS_MAX:
+        raise ParseError(line.words[0].column, f"text too long: {len(text)} characters (maximum {TEXT_CHARS_MAX})")
+    return Type(editor, text)
+
+
+VERBS = (
+    Verb(
+        verb="drop-response",
+        read=_read_drop_response,
+        usage="drop-response A > B [N] [FIELD=V,V]",
+        group="network",
+        help="Drop the responses to the next N calls from A to B; the calls still take effect.",
+        undo="stop dropping responses",
+        example="drop-response checkout > payd 3",
+        words=("T", ">"),
+    ),
+    Verb(
+        verb="hold-response",
+        read=_read_hold_response,
+        usage="hold-response A > B 800ms [N] [FIELD=V,V]",
+        group="network",
+        help="Delay the responses to the next N calls from A to B.",
+        undo="stop delaying responses",
+        example="hold-response checkout > payd 800ms",
+        words=("T", ">"),
+    ),
+    Verb(
+        verb="arm",
+        read=_arm,
+        usage="arm FAILPOINT@P pause 2s | crash [8s] | term [8s] | delay 80ms",
+        group="process",
+        danger="residue",
+        help="Pause, crash, terminate or delay P when it next reaches the failpoint.",
+        undo="resume or restart the process",
+        example="arm pay.before_charge@w1 pause 2s",
+        words=("FAILPOINT", *ACTIONS),
+    ),
+    Verb(
+        verb="type",
+        read=_type,
+        usage="type EDITOR TEXT",
+        group="process",
+        danger="residue",
+        help="Type text into an editor of the run, at its user's cursor.",
+        undo="typed text cannot be undone",
+        example="type alice hello there",
+        words=("EDITOR",),
+    ),
+)

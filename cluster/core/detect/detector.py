@@ -1,0 +1,176 @@
+"""The failure detector: runs four algorithms on the same heartbeats, one of which decides whether a node is down.
+
+To "convict" a node (Cassandra's term) is to mark it down. The monitored nodes are called subjects.
+
+Invariants:
+- Only silence convicts a node, and only a heartbeat clears a conviction. Changed statistics alone do neither.
+- A local pause does not count against peers: arrival times shift by its length, and convictions are suspended briefly.
+- A node that has never sent a heartbeat gets a startup grace period.
+- Verdicts compare integers. The limits are recomputed when a heartbeat arrives, not as time passes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from cluster.core.detect.events import DetectEvent, NodeAssessment, ShadowConvicted, VerdictChanged
+from cluster.core.detect.phi import DETECTORS, phi_tenths, silence_limits_us
+from cluster.core.detect.window import ArrivalWindow
+from cluster.core.policy import DetectPolicy
+from cluster.core.types import Micros, NodeId
+
+# The deadline when nothing is due. It is an integer so that callers can take the minimum of several deadlines.
+NEVER_US: Micros = 1 << 62
+# The startup grace period, in multiples of the fixed timeout.
+START_TIMEOUTS = 3
+
+
+class MonitoredNode:
+    """The state of one monitored node. `patience_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
+
+    __slots__ = ("arrival_us", "convicted", "has_heartbeat", "silence_limits_us", "window")
+
+    def __init__(self, window: ArrivalWindow, arrival_us: Micros) -> None:
+        self.window = window
+        self.arrival_us = arrival_us  # the last heartbeat or, before the first, the end of the grace period
+        self.has_heartbeat = False
+        self.convicted = [False] * len(DETECTORS)
+        self.silence_limits_us: list[Micros] = [0] * len(DETECTORS)
+
+
+class FailureDetector:
+    """Monitors a set of nodes. Report heartbeats with `record_heartbeat`, and collect verdicts with `check`."""
+
+    def __init__(self, policy: DetectPolicy, subjects: Iterable[NodeId]) -> None:
+        assert policy.decider in DETECTORS, f"unknown decider {policy.decider!r}"
+        self._policy = policy
+        self._decider = DETECTORS.index(policy.decider)
+        self._watched_nodes = tuple(dict.fromkeys(subjects))
+        self._subjects: dict[NodeId, MonitoredNode] = {}  # filled by the first call that supplies the time
+        self._suspended_until_us: Micros = 0
+        self._recoveries: list[DetectEvent] = []  # cleared convictions that the next `check` will report
+        self._due_us: Micros = 0  # a lower bound on the time of the next conviction
+
+    # ---- inputs -----------------------------------------------------------------------------------------------------
+
+    def record_heartbeat(self, subject: NodeId, now: Micros) -> None:
+        """Record that `subject`'s generation or heartbeat advanced. The next `check` reports a cleared conviction."""
+        self._start_monitoring_once(now)
+        peer = self._subjects.get(subject)
+        if peer is None:
+            return  # a gossip member that this node does not monitor
+        silence = max(0, now - peer.arrival_us)
+        if peer.convicted[self._decider]:
+            phi = self._phi_tenths(peer, silence) / 10
+            self._recoveries.append(VerdictChanged(subject, False, phi, self._policy.decider, silence))
+        if peer.has_heartbeat:
+            peer.window.add(silence)
+        peer.has_heartbeat = True
+        peer.arrival_us = now
+        peer.convicted = [False] * len(DETECTORS)
+        self._update_silence_limits(peer)
+
+    def watch(self, subjects: Iterable[NodeId], now: Micros) -> None:
+        """Start monitoring more nodes, each with a full startup grace period."""
+        self._start_monitoring_once(now)
+        new = [name for name in dict.fromkeys(subjects) if name not in self._subjects]
+        self._watched_nodes += tuple(new)
+        for name in new:
+            self._start_monitoring(name, now)
+        self._due_us = min(self._due_us, now)
+
+    def record_local_pause(self, gap_us: Micros, now: Micros) -> None:
+        """Discount a local pause of `gap_us` that ended at `now`, and suspend convictions for `local_pause_us`."""
+        self._start_monitoring_once(now)
+        # Arrivals only move later, so the earliest conviction (`_due_us`) stays a lower bound.
+        for peer in self._subjects.values():
+            # A grace period that ends in the future is not extended.
+            peer.arrival_us = min(peer.arrival_us + gap_us, max(now, peer.arrival_us))
+        self._suspended_until_us = now + self._policy.local_pause_us
+
+    # ---- verdicts ---------------------------------------------------------------------------------------------------
+
+    def check(self, now: Micros) -> list[DetectEvent]:
+        """Return the convictions cleared since the last check, followed by new convictions in subject order."""
+        self._start_monitoring_once(now)
+        changes = self._recoveries
+        self._recoveries = []
+        if now >= max(self._due_us, self._suspended_until_us):
+            self._due_us = NEVER_US
+            for name, peer in self._subjects.items():
+                self._convict_if_overdue(name, peer, now, changes)
+        return changes
+
+    def deadline(self) -> Micros:
+        """Return the earliest time at which `check` may have events; 0 means immediately."""
+        if self._recoveries or (not self._subjects and self._watched_nodes):
+            return 0
+        return self._due_us if self._due_us > self._suspended_until_us else self._suspended_until_us
+
+    def alive(self, subject: NodeId) -> bool:
+        """Return False if the deciding algorithm has convicted `subject`. Unmonitored nodes count as alive."""
+        peer = self._subjects.get(subject)
+        return peer is None or not peer.convicted[self._decider]
+
+    def assessments(self, now: Micros) -> tuple[NodeAssessment, ...]:
+        """Return the current assessment of every monitored node, in the order in which they were added."""
+        self._start_monitoring_once(now)
+        suspended = max(0, self._suspended_until_us - now)
+        assessments: list[NodeAssessment] = []
+        for name, peer in self._subjects.items():
+            silence = now - peer.arrival_us
+            if peer.convicted[self._decider]:
+                assessments.append(NodeAssessment(name, self._phi_tenths(peer, silence), False, 0))
+                continue
+            tenths = self._phi_tenths(peer, silence) if peer.has_heartbeat else -1
+            assessments.append(
+                NodeAssessment(name, tenths, True, max(1, peer.silence_limits_us[self._decider] - silence, suspended))
+            )
+        return tuple(assessments)
+
+    # ---- internals --------------------------------------------------------------------------------------------------
+
+    def _start_monitoring_once(self, now: Micros) -> None:
+        if self._subjects or not self._watched_nodes:
+            return
+        for name in self._watched_nodes:
+            self._start_monitoring(name, now)
+
+    def _start_monitoring(self, name: NodeId, now: Micros) -> None:
+        policy = self._policy
+        window = ArrivalWindow(policy.window, policy.first_estimate_us)
+        peer = self._subjects[name] = MonitoredNode(window, now + START_TIMEOUTS * policy.timeout_us)
+        self._update_silence_limits(peer)
+
+    def _update_silence_limits(self, peer: MonitoredNode) -> None:
+        policy = self._policy
+        window = peer.window
+        std_us = max(window.std_us, policy.std_floor_us)
+        peer.silence_limits_us = silence_limits_us(
+            policy.threshold, window.mean_us, std_us, policy.acceptable_pause_us, policy.timeout_us
+        )
+        self._due_us = min(self._due_us, peer.arrival_us + min(peer.silence_limits_us))
+
+    def _convict_if_overdue(self, name: NodeId, peer: MonitoredNode, now: Micros, changes: list[DetectEvent]) -> None:
+        silence = now - peer.arrival_us
+        for index, limit_us in enumerate(peer.silence_limits_us):
+            if peer.convicted[index]:
+                continue
+            if silence < limit_us:
+                self._due_us = min(self._due_us, peer.arrival_us + limit_us)
+                continue
+            peer.convicted[index] = True
+            if index == self._decider:
+                changes.append(
+                    VerdictChanged(name, True, self._phi_tenths(peer, silence) / 10, DETECTORS[index], silence)
+                )
+            else:
+                changes.append(ShadowConvicted(name, DETECTORS[index], silence))
+
+    def _phi_tenths(self, peer: MonitoredNode, silence_us: Micros) -> int:
+        policy = self._policy
+        window = peer.window
+        std_us = max(1, window.std_us, policy.std_floor_us)
+        pause_us = policy.acceptable_pause_us
+        timeout_us = policy.timeout_us
+        return phi_tenths(policy.decider, policy.threshold, silence_us, window.mean_us, std_us, pause_us, timeout_us)

@@ -1,0 +1,227 @@
+"""A complete ring store node: the store, gossip and failure detection behind `RingStoreNode.handle`.
+
+Invariants:
+- The component state machines never call each other. Only this module passes data between them.
+- After a pause, the failure detector is notified before any input that was queued during the pause.
+- A node that uses seeds neither serves requests nor gossips until it has finished the shadow round (see `shadow`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+import msgspec
+
+from cluster.core.detect.detector import FailureDetector
+from cluster.core.detect.events import VerdictChanged
+from cluster.core.effects import FromGossip, SendGossip
+from cluster.core.errors import UNDECODABLE
+from cluster.core.gossip.machine import Gossip
+from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
+from cluster.core.gossip.ready import Tick as GossipTick
+from cluster.core.policy import Policy
+from cluster.core.raft.ready import Froze
+from cluster.core.ringstore import ready as store
+from cluster.core.ringstore.cells import Row
+from cluster.core.ringstore.machine import RingStore
+from cluster.core.ringstore.messages import Reply
+from cluster.core.ringstore.ring import Member, MemberStatus, Ring
+from cluster.core.ringstore.shadow import ShadowRound
+from cluster.core.ringstore.topology import REMOVAL_KEY, RING_KEY, STREAMED_KEY
+from cluster.core.types import Micros, NodeId, Rng
+
+RingStoreNodeInput = (
+    store.Tick
+    | store.MessageReceived
+    | store.RequestReceived
+    | store.Persisted
+    | store.SeedsDiscovered
+    | FromGossip
+    | Froze
+)
+RingStoreNodeEffect = (
+    store.Send | store.Persist | store.SendReply | store.Trace | store.GaveUp | SendGossip | VerdictChanged
+)
+_member_decoder = msgspec.json.Decoder(Member)
+
+
+class RingStoreNode:
+    """The state machine of one ring store node.
+
+    `ring` holds the members known from the incident spec or from disk, including this node. `life` is the generation
+    number, which increases on every start. `seeds` are the nodes to contact in the shadow round: pass () to wait for a
+    registry to supply them (`SeedsDiscovered`), or None to skip the shadow round and trust `ring`.
+    """
+
+    def __init__(
+        self,
+        node: NodeId,
+        ring: Ring,
+        policy: Policy,
+        dice: Rng,
+        life: int,
+        rows: Iterable[tuple[str, Row]] = (),
+        hints: Mapping[int, store.Hint] | None = None,
+        seeds: Iterable[NodeId] | None = None,
+    ) -> None:
+        self.node = node
+        self.store = RingStore(node, ring, policy.ringstore, dice, life, rows, hints)
+        self.gossip = Gossip(node, ring, life, policy.gossip, dice)
+        self.detector = FailureDetector(policy.detect, [member for member in ring if member != node])
+        self._others = tuple(member for member in ring if member != node)
+        # The gossiped ring entries that were already passed to the store, by (author, key).
+        self._ring_entries_seen: dict[tuple[NodeId, str], str] = {}
+        self._own_member_text = msgspec.json.encode(ring[node]).decode()
+        self._shadow = None if seeds is None else ShadowRound(node, ring, seeds, policy.ringstore)
+
+    def deadline(self) -> Micros:
+        """Return the time at which the next `Tick` is due, or 0 before the first input."""
+        if self._shadow is not None:
+            return self._shadow.deadline()
+        return min(self.store.deadline(), self.gossip.deadline(), self.detector.deadline())
+
+    def handle(self, input: RingStoreNodeInput, now: Micros, wall: Micros) -> list[RingStoreNodeEffect]:
+        """Process one input and return its effects, which the caller must perform in order."""
+        effects: list[RingStoreNodeEffect] = []
+        if self._shadow is None:
+            _INPUTS[type(input)](self, input, now, wall, effects)
+        else:
+            self._handle_in_shadow_round(self._shadow, input, now, wall, effects)
+        return effects
+
+    def alive(self, node: NodeId) -> bool:
+        return node == self.node or self.detector.alive(node)
+
+    def _handle_in_shadow_round(
+        self,
+        shadow: ShadowRound,
+        input: RingStoreNodeInput,
+        now: Micros,
+        wall: Micros,
+        effects: list[RingStoreNodeEffect],
+    ) -> None:
+        """Process an input during the shadow round, and start serving once the round succeeds."""
+        match input:
+            case store.Tick():
+                effects += shadow.tick(now)
+            case store.MessageReceived(sender=sender, message=message):
+                effects += shadow.on_message(sender, message, now)
+            case store.SeedsDiscovered(seeds=seeds):
+                effects += shadow.on_seeds(seeds, now)
+            case store.RequestReceived(token=token):
+                effects.append(store.SendReply(token, Reply("fail", "this node has not found the others yet")))
+            case _:
+                pass
+        if shadow.up:
+            self._shadow = None
+            self._step_store(store.RingUpdate(tuple(shadow.found.items())), now, wall, effects)
+            self._tick(store.Tick(), now, wall, effects)
+
+    # ---- inputs -------------------------------------------------------------------------------------------------
+
+    def _step_store(
+        self, input: store.StoreInput, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+    ) -> None:
+        for effect in self.store.step(input, now, wall):
+            if isinstance(effect, store.Publish):
+                text = msgspec.json.encode(effect.member).decode()
+                self._process_gossip_ready(self.gossip.step(SetKey(effect.key, text), now), now, wall, effects)
+            else:
+                effects.append(effect)
+
+    def _tick(self, input: store.Tick, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        if now >= self.gossip.deadline():
+            if (self.node, RING_KEY) not in self._ring_entries_seen:
+                self._ring_entries_seen[self.node, RING_KEY] = self._own_member_text
+                self._process_gossip_ready(
+                    self.gossip.step(SetKey(RING_KEY, self._own_member_text), now), now, wall, effects
+                )
+            self._process_gossip_ready(self.gossip.step(GossipTick(), now), now, wall, effects)
+        self._check_detector(now, wall, effects)
+        if now >= self.store.deadline():
+            self._step_store(input, now, wall, effects)
+
+    def _on_gossip(self, input: FromGossip, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        self._process_gossip_ready(
+            self.gossip.step(GossipReceived(input.sender, input.message), now), now, wall, effects
+        )
+
+    def _on_pause(self, input: Froze, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        self.detector.record_local_pause(input.gap_us, now)
+
+    def _on_seeds_discovered(
+        self, input: store.SeedsDiscovered, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+    ) -> None:
+        """Ignore new seeds, which matter only during the shadow round."""
+
+    # ---- gossip and detection -----------------------------------------------------------------------------------
+
+    def _process_gossip_ready(
+        self, ready: GossipReady, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]
+    ) -> None:
+        effects += [SendGossip(to, message) for to, message in ready.sends]
+        for subject in ready.evidence:
+            self.detector.record_heartbeat(subject, now)
+        self._sync_ring_from_gossip(now, wall, effects)
+        self._check_detector(now, wall, effects)
+
+    def _check_detector(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        """Run the failure detector if it is due, and pass changed suspicions to gossip and the store."""
+        if now < self.detector.deadline():
+            return
+        verdicts = [verdict for verdict in self.detector.check(now) if isinstance(verdict, VerdictChanged)]
+        if verdicts:
+            effects += verdicts
+            dead = frozenset(node for node in self._others if not self.detector.alive(node))
+            self.gossip.set_unreachable(dead)
+            self._step_store(store.SuspicionsChanged(dead), now, wall, effects)
+
+    def _sync_ring_from_gossip(self, now: Micros, wall: Micros, effects: list[RingStoreNodeEffect]) -> None:
+        """Pass new ring entries from other nodes' gossip state to the store."""
+        for author in self._others:
+            for key, text in self.gossip.keys_of(author).items():
+                if self._ring_entries_seen.get((author, key)) != text and self._accepts_ring_entry(author, key):
+                    self._ring_entries_seen[author, key] = text
+                    for input in self._decode_ring_entry(author, key, text):
+                        self._step_store(input, now, wall, effects)
+
+    def _accepts_ring_entry(self, author: NodeId, key: str) -> bool:
+        """Return whether to accept the ring entry that `author` gossips under `key`.
+
+        Only a current member may announce a removal. A non-member's announcement is accepted once it rejoins; otherwise
+        the views of the ring would never converge. A node that is not serving accepts its own removal from any author,
+        because its list of members may be stale.
+        """
+        member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
+        return (
+            member or not key.startswith(REMOVAL_KEY) or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.serves)
+        )
+
+    def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:
+        kind, _, node = key.partition("/")
+        if kind not in (RING_KEY, REMOVAL_KEY, STREAMED_KEY):
+            return
+        try:
+            member = _member_decoder.decode(text)
+        except UNDECODABLE:
+            return  # a correct node never gossips a malformed entry
+        if kind == RING_KEY:
+            yield store.RingUpdate(((author, member),))
+        elif kind == STREAMED_KEY:
+            yield store.RangesStreamed(author, node, member.epoch)
+        else:
+            yield store.RingUpdate(((node, member),))
+
+
+_INPUTS: dict[
+    type[RingStoreNodeInput], Callable[[RingStoreNode, Any, Micros, Micros, list[RingStoreNodeEffect]], None]
+] = {
+    store.Tick: RingStoreNode._tick,
+    store.MessageReceived: RingStoreNode._step_store,
+    store.RequestReceived: RingStoreNode._step_store,
+    store.Persisted: RingStoreNode._step_store,
+    store.SeedsDiscovered: RingStoreNode._on_seeds_discovered,
+    FromGossip: RingStoreNode._on_gossip,
+    Froze: RingStoreNode._on_pause,
+}

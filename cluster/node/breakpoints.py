@@ -1,0 +1,97 @@
+"""Debugger breakpoints, which stop a node before it handles a message or right after a step.
+
+The breakpoints wrap the inbox, so a node without any pays nothing for them.
+
+Invariants:
+- A stopped node has handled neither the matching message nor any later input, and runs no step until it resumes.
+- On resume, that message is handled or dropped. It never triggers a breakpoint twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from cluster.causes.breakpoints import stops_after, stops_before
+from cluster.causes.patterns import Pattern
+from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
+from cluster.node.inbox import Inbox, NumberedOrder
+from cluster.node.recorder import StepRecorder
+from cluster.telemetry.control import BreakpointReached
+
+
+class BreakpointHit(Exception):
+    """Raised to interrupt a step at a breakpoint. It is not an error."""
+
+    def __init__(self, caught: BreakpointReached) -> None:
+        super().__init__("stopped at a breakpoint")
+        self.caught = caught
+
+
+class BreakpointInbox:
+    """A proxy for the inbox whose `take` checks breakpoints."""
+
+    def __init__(self, inbox: Inbox, recorder: StepRecorder) -> None:
+        self.inbox = inbox
+        self._recorder = recorder
+        self.patterns: tuple[Pattern, ...] = ()
+        self.version = 0
+        self.is_stopped = False  # stopped at a breakpoint
+        self._stopped_before: FromPeer | FromGossip | None = None  # the message that triggered the last stop
+        self._drop_on_resume = False
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.inbox, name)
+
+    def __len__(self) -> int:
+        return len(self.inbox)
+
+    def take(self) -> Iterator[ReplicaInput | NumberedOrder]:
+        """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
+        inputs = self.inbox.take()
+        for at, input in enumerate(inputs):
+            if self._recorder.recent_steps is not None and self._matches_recent_step():
+                raise self._stop(inputs[at:])
+            if isinstance(input, FromPeer | FromGossip):
+                if input is self._stopped_before:
+                    self._stopped_before = None
+                    if self._drop_on_resume:
+                        self._recorder.record_drop(
+                            input.sender, self._recorder.replica.node, input.message, "dropped", 0
+                        )
+                        self._drop_on_resume = False
+                        continue
+                elif self._matches_message(input):
+                    self._stopped_before = input
+                    raise self._stop(inputs[at:], input)
+            yield input
+        if self._recorder.recent_steps is not None and self._matches_recent_step():
+            raise self._stop(())
+
+    def resume(self, *, lose: bool) -> None:
+        """Resume. `lose` drops the message at which the node stopped."""
+        self.is_stopped = False
+        self._drop_on_resume = lose and self._stopped_before is not None
+
+    def _stop(
+        self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
+    ) -> BreakpointHit:
+        self.inbox.put_back(unread)
+        self.is_stopped = True
+        caught = BreakpointReached(self._recorder.replica.node, self.version)
+        return BreakpointHit(
+            caught if before is None else replace(caught, sender=before.sender, message=before.message)
+        )
+
+    def _matches_message(self, input: FromPeer | FromGossip) -> bool:
+        node = self._recorder.replica.node
+        leader = self._recorder.replica.leader_hint
+        return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
+
+    def _matches_recent_step(self) -> bool:
+        turns = self._recorder.recent_steps or []
+        self._recorder.recent_steps = []
+        leader = self._recorder.replica.leader_hint
+        return any(stops_after(pattern, turn, leader) for turn in turns for pattern in self.patterns)

@@ -1,0 +1,128 @@
+"""Disaster recovery: creates a new cluster from one survivor's directory after a permanent loss of quorum.
+
+Invariants:
+- All new nodes start from the same snapshot of the survivor's data, with an empty log. They form a new cluster, in
+  which the lost nodes have no vote if they return.
+- The survivor's whole log is treated as committed. An unacknowledged write may therefore appear, and a write that only
+  other nodes had is lost.
+- The survivor's directory must not be in use, and changes no more than in a restart. A damaged log is rejected unless
+  the caller asks to salvage it, and is then not modified.
+- A failed recovery removes what it created, so that it can be retried.
+"""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from cluster.core.errors import UsageError
+from cluster.core.kv.store import Store
+from cluster.core.raft.membership import Membership
+from cluster.core.raft.messages import HardState, Snapshot
+from cluster.core.raft.ready import Persist
+from cluster.node.errors import StorageFailed
+from cluster.node.recovered_state import RecoveredState
+from cluster.node.salvage import SalvagedLog, salvage
+from cluster.node.segments import SegmentedLog
+from cluster.storage.segment_files import list_segments
+from cluster.storage.snapshot_files import list_snapshots
+
+
+class Recovery(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The result of a recovery.
+
+    Attributes:
+        index: The last entry that was recovered. `term` is its term.
+        entries: The number of entries that came from the log rather than the snapshot.
+        cut_bytes: The size of the torn write that was discarded.
+        damage: One line for each damaged place in the log.
+        last_seen: The highest index seen in the damaged log if it was not recovered, otherwise 0.
+    """
+
+    index: int
+    term: int
+    entries: int
+    keys: int
+    cut_bytes: int
+    nodes: tuple[str, ...]
+    damage: tuple[str, ...] = ()
+    last_seen: int = 0
+
+
+def recover(survivor: Path, target: Path, count: int, *, damaged: bool = False) -> Recovery:
+    """Create `count` node directories in `target` from `survivor`. With `damaged`, use the readable part of its log.
+
+    Raises `UsageError`, `CorruptLog` or `StorageFailed`.
+    """
+    if not (list_segments(survivor) or list_snapshots(survivor)):
+        raise UsageError(f"{survivor} is not a node's data directory: it contains no log")
+    if target.exists() and any(target.iterdir()):
+        raise UsageError(f"{target} is not empty: choose a new directory with --to")
+    salvaged = salvage(survivor) if damaged else _read_undamaged_log(survivor)
+    recovered_log = salvaged.recovered_log
+    store, entries = _rebuild_store(recovered_log)
+    if not store.applied:
+        raise UsageError(f"{survivor} has no log entries to recover")
+    nodes = tuple(f"n{number}" for number in range(1, count + 1))
+    term = _last_term(recovered_log)
+    snapshot = Snapshot(store.applied, term, Membership(nodes), store.dump())
+    is_new_target = not target.exists()
+    new_directories = list[Path]()
+    try:
+        for node in nodes:
+            (target / node).mkdir(mode=0o700, parents=True)  # fails if a concurrent recovery created it
+            new_directories.append(target / node)
+            _write_initial_log(target / node, snapshot, recovered_log.hard.term)
+    except BaseException as error:
+        _remove_new_directories(target, new_directories, is_new_target)
+        if isinstance(error, FileExistsError):
+            raise UsageError(f"{target}: another process is creating a cluster there") from error
+        if isinstance(error, OSError):
+            raise StorageFailed(f"{error.filename or target}: {error.strerror}") from error
+        raise
+    last_seen = salvaged.last_seen if salvaged.last_seen > store.applied else 0
+    return Recovery(
+        store.applied, term, entries, len(store), recovered_log.cut_bytes, nodes, salvaged.damage, last_seen
+    )
+
+
+def _last_term(recovered_log: RecoveredState) -> int:
+    if recovered_log.entries:
+        return recovered_log.entries[-1].term
+    return recovered_log.snapshot.term if recovered_log.snapshot else 0
+
+
+def _read_undamaged_log(survivor: Path) -> SalvagedLog:
+    """Read the log as a starting node does, which rejects any damage."""
+    log = SegmentedLog(survivor)
+    log.close()
+    return SalvagedLog(log.recovered, (), 0)
+
+
+def _rebuild_store(recovered_log: RecoveredState) -> tuple[Store, int]:
+    """Apply the whole log to the snapshot. Return the store and the number of entries applied."""
+    store = Store() if recovered_log.snapshot is None else Store.load(recovered_log.snapshot.data)
+    first = store.applied + 1
+    for index, entry in enumerate(recovered_log.entries, recovered_log.base[0] + 1):
+        if index >= first:
+            store.apply(index, entry.term, entry.kind, entry.data)
+    return store, store.applied + 1 - first
+
+
+def _remove_new_directories(target: Path, created: Iterable[Path], is_new_target: bool) -> None:
+    for directory in created:
+        shutil.rmtree(directory, ignore_errors=True)
+    if is_new_target:
+        with suppress(OSError):
+            target.rmdir()
+
+
+def _write_initial_log(directory: Path, snapshot: Snapshot, term: int) -> None:
+    log = SegmentedLog(directory)
+    first = snapshot.index + 1
+    log.append([Persist(1, HardState(term), None, first, (), snapshot, installed=True, keep_from=first)])
+    log.close()

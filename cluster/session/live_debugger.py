@@ -1,0 +1,357 @@
+"""The debugger for a live cluster. The lab is frozen between commands, and runs until a breakpoint or a time limit.
+
+Invariants:
+- No time passes while the lab is frozen, so inspecting it causes no election, suspicion or timeout.
+- A live cluster cannot go back or branch. Its past is available only in the trace.
+- A node stops exactly before the matching message. What other nodes do before the freeze reaches them is traced.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from typing import Any, Final
+
+from cluster.causes import debug_commands
+from cluster.causes.breakpoints import can_break_on
+from cluster.causes.debugger import Answer, NotReached, ReadOnlyDebugger, WriteFile
+from cluster.causes.descriptions import describe_message, format_seconds
+from cluster.causes.patterns import Hit, Pattern
+from cluster.causes.recorded_run import RecordedRun
+from cluster.clock.monotonic import now_us
+from cluster.commands import model
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.session.live import LiveSession, LostSupervisor
+from cluster.telemetry.control import BreakpointReached, LabSpec, TraceBatch
+from cluster.telemetry.events import CommandDone, Event, FreezeChanged, LabClosed, ProcessChanged
+from cluster.telemetry.fold import fold
+from cluster.telemetry.roster import leader_of
+
+END_OF_TIME_US: Final = 1 << 62
+_READY_WITHIN_S: Final = 20.0
+_FREEZE_WITHIN_S: Final = 2.0
+_ANSWER_WITHIN_S: Final = 10.0
+_COUNT_WITHIN_S: Final = 15.0
+# On a busy machine, one node's reports can arrive this much later than another's.
+_LATE_US: Final[Micros] = 200 * MS
+# Commands that complete only while the cluster runs.
+_NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
+_FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
+CANNOT_GO_BACK_TEXT: Final = "a live cluster cannot go back or branch; use 'why' to examine earlier steps"
+CANNOT_DELAY_TEXT: Final = (
+    "a live cluster can drop a single message but not delay it; 'latency n1 n2 100ms' delays a whole link"
+)
+
+
+class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
+    """Debugs a running lab. Create it with `open_live_debugger`, then call `await execute(line)`.
+
+    `for_us` is the longest time for which a command lets the cluster run if nothing stops it.
+    """
+
+    def __init__(self, session: LiveSession, write: WriteFile, for_us: Micros) -> None:
+        self.view = session.initial
+        assert self.view.lab is not None, "the initial view describes the lab"
+        super().__init__(RecordedRun(self.view.lab, over=False), write)
+        self._session = session
+        self._for_us = for_us
+        self._breakpoints: tuple[Pattern, ...] = ()
+        self._caught: list[BreakpointReached] = []
+        self._held: dict[int, Hit] = {}  # the messages at which nodes have stopped, by id, in order of arrival
+        self._drop_at: set[NodeId] = set()  # the nodes that drop their held message when the lab resumes
+        self._stopped: set[NodeId] = set()  # the nodes that the kernel reports as stopped
+        self._freeze_changes = 0  # the number of freezes and resumes so far
+        self._done: dict[int, CommandDone] = {}
+        self._changed = asyncio.Event()
+        self.lost = ""
+        session.subscribe_to_trace(self._on_trace_report)
+        self._over = False
+        self._is_running = self._is_halt_requested = False
+
+    async def ready(self) -> None:
+        """Wait for the first leader, then freeze the lab. Raise `NotReached` if none is elected in time."""
+        if not await self._wait_until(lambda: self._is_ready, _READY_WITHIN_S):
+            raise NotReached(f"no leader was elected within {_READY_WITHIN_S:g} s")
+        await self._freeze()
+
+    @property
+    def _is_ready(self) -> bool:
+        return leader_of(self.view) is not None and all(node.state for node in self.view.nodes.values())
+
+    # ---- events -------------------------------------------------------------------------------------------------
+
+    async def listen(self) -> None:
+        """Process the lab's events until it stops."""
+        try:
+            async for batch in self._session.events():
+                for event in batch:
+                    self._hear(event)
+                self.run.settle(now_us() - _LATE_US)
+                self._changed.set()
+        except LostSupervisor as error:
+            self.lost = str(error)
+        self._over = True
+        self._changed.set()
+
+    def _hear(self, event: Event) -> None:
+        self.view = fold(self.view, event)
+        self.run.add_event(event)
+        match event:
+            case ProcessChanged(node=node, state=state):
+                (self._stopped.add if state == "paused" else self._stopped.discard)(node)
+            case FreezeChanged():
+                self._freeze_changes += 1
+            case CommandDone(seat=self._session.name, request=request):
+                self._done[request] = event
+            case LabClosed(why=why):
+                self.lost = self.lost or f"the lab stopped: {why}"
+
+    def _on_trace_report(self, report: TraceBatch | BreakpointReached) -> None:
+        if isinstance(report, TraceBatch):
+            self.run.add_reports(report.node, report.body, report.missed)
+        else:
+            self._caught.append(report)
+
+    async def _wait_until(self, holds: Callable[[], object], within_s: float) -> bool:
+        """Wait for a condition. Return False on timeout. Raise `EnvironmentFailed` if the lab stops."""
+        try:
+            async with asyncio.timeout(within_s):
+                while not holds():
+                    if self.lost or self._over:
+                        raise EnvironmentFailed(self.lost or "the lab has stopped")
+                    self._changed.clear()
+                    await self._changed.wait()
+        except TimeoutError:
+            return False
+        return True
+
+    # ---- freezing and resuming ----------------------------------------------------------------------------------
+
+    async def _command(self, text: str) -> CommandDone:
+        request = await self._session.submit(text)
+        if not await self._wait_until(lambda: request in self._done, _ANSWER_WITHIN_S):
+            raise UsageError(f"the lab did not respond to {text!r} within {_ANSWER_WITHIN_S:g} s")
+        return self._done.pop(request)
+
+    async def _freeze(self) -> None:
+        """Freeze the lab, and wait until all nodes have stopped and their reports are in the trace."""
+        if not self.view.frozen:
+            await self._command("freeze")
+        running = [node.node for node in self.view.nodes.values() if node.process != "down"]
+        await self._wait_until(lambda: self._stopped.issuperset(running), _FREEZE_WITHIN_S)
+        await self._command("messages on")  # a barrier: its result arrives after the nodes' last reports
+        self.run.settle(END_OF_TIME_US)
+        self.step = self.run.steps_available
+
+    async def _resume(self) -> None:
+        changes_before = self._freeze_changes
+        self._caught = []
+        self._held = {}
+        self._session.resume_lab(tuple(sorted(self._drop_at)))
+        self._drop_at.clear()
+        await self._wait_until(lambda: self._freeze_changes > changes_before, _FREEZE_WITHIN_S)
+
+    async def _run(self, for_us: Micros, until: Callable[[], object] = lambda: False) -> bool:
+        """Run the lab for up to `for_us`, then freeze it. Return whether a breakpoint or `until` stopped it."""
+        changes_before = self._freeze_changes
+        self._is_running = True
+        self._is_halt_requested = False
+        try:
+            await self._resume()
+            stopped = await self._wait_until(
+                lambda: self._freeze_changes > changes_before + 1 or self._is_halt_requested or until(), for_us / SECOND
+            )
+        finally:
+            self._is_running = False
+        await self._freeze()
+        return stopped and not self._is_halt_requested
+
+    def halt(self) -> bool:
+        """Interrupt the current command so that it freezes the lab. Return whether the lab was running."""
+        self._is_halt_requested = self._is_running
+        self._changed.set()
+        return self._is_halt_requested
+
+    @property
+    def held(self) -> tuple[int, ...]:
+        """The ids of the messages at which nodes have stopped, in the order of the breakpoint hits."""
+        return tuple(self._held)
+
+    # ---- commands -----------------------------------------------------------------------------------------------
+
+    async def execute(self, text: str) -> Answer:
+        """Execute any debugger command, including those that run or change the cluster."""
+        asked = debug_commands.parse_command(text)
+        handler = _HANDLERS.get(type(asked))
+        if handler is not None:
+            return await handler(self, asked)
+        if self.step == self.run.steps_available:
+            self._current_hit = next(iter(self._held.values()), None)  # the subject of a bare `why`
+        return self.answer(text)
+
+    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
+        return CANNOT_DELAY_TEXT if isinstance(asked, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
+
+    async def _go_to(self, asked: debug_commands.GoTo) -> Answer:
+        place = asked.place
+        if place.pattern is not None:
+            self._check_nodes((*place.pattern.of, *place.pattern.sender, *place.pattern.receiver))
+            return await self._run_to_pattern(place.pattern)
+        if place.kind == "time" and place.number > self.run.at_us(self.run.steps_available):
+            return await self._continue_for(
+                debug_commands.Continue(place.number - self.run.at_us(self.run.steps_available))
+            )
+        if place.kind == "violation":
+            if not await self._run(self._for_us, lambda: self.run.violation):
+                raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
+            return self.to_violation()
+        if place.kind == "end":
+            raise UsageError("a live cluster has no end; use 'continue 5s' to run it for a given time")
+        raise UsageError(CANNOT_GO_BACK_TEXT)
+
+    async def _run_to_pattern(self, pattern: Pattern) -> Answer:
+        began = self.run.steps_available
+        if can_break_on(pattern):
+            self._set_breakpoints(*self._breakpoints, pattern)
+            stopped = await self._run(self._for_us)
+            self._set_breakpoints(*self._breakpoints)
+        else:
+            stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, began), None))
+        if not stopped:
+            raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
+        return self._describe_stop(began, (*self._breakpoints, pattern))
+
+    async def _step_forward(self, asked: debug_commands.Move) -> Answer:
+        if asked.steps < 0:
+            raise UsageError(CANNOT_GO_BACK_TEXT)
+        answer = self._answer_with("cluster frozen")
+        for _ in range(asked.steps):
+            answer = await self._run_to_pattern(Pattern(text="message", what="message"))
+        return answer
+
+    async def _continue_for(self, asked: debug_commands.Continue) -> Answer:
+        began = self.run.steps_available
+        stopped = await self._run(asked.for_us or self._for_us)
+        if stopped:
+            return self._describe_stop(began, self._breakpoints)
+        why = (
+            "on request"
+            if self._is_halt_requested
+            else f"after {format_seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
+        )
+        return self._answer_with(f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {why}")
+
+    def _describe_stop(self, began: int, patterns: tuple[Pattern, ...]) -> Answer:
+        """Describe where the cluster stopped after it resumed from step `began`."""
+        at = f"step {self.step}, {format_seconds(self.run.at_us(self.step))}"
+        for caught in self._caught:
+            sent = (
+                None if caught.message is None else self.run.find_in_flight(caught.sender, caught.node, caught.message)
+            )
+            if sent is not None:
+                text = f"{caught.node} stopped before reading {describe_message(sent)}"
+                self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
+        if self._held:
+            first, *others = (hit.text for hit in self._held.values())
+            return self._answer_with(f"{at}: {first}", *(f"  and {other}" for other in others))
+        found = [hit for pattern in patterns for hit in self.run.hits(pattern, began)]
+        if not found:
+            return self._answer_with(f"{at}: cluster frozen")
+        hit = min(found, key=lambda hit: hit.step)
+        self.step = hit.step
+        return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
+
+    async def _break(self, asked: debug_commands.Break) -> Answer:
+        if asked.pattern is not None:
+            if not can_break_on(asked.pattern):
+                raise UsageError(
+                    f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; "
+                    f"use 'to {asked.pattern.text}'"
+                )
+            self._check_nodes((*asked.pattern.of, *asked.pattern.sender, *asked.pattern.receiver))
+            self._breakpoints = (*self._breakpoints, asked.pattern)
+        elif asked.off:
+            self._breakpoints = ()
+        self._set_breakpoints(*self._breakpoints)
+        return self._answer_with(
+            *([f"breakpoint: {pattern.text}" for pattern in self._breakpoints] or ["no breakpoints"])
+        )
+
+    def _set_breakpoints(self, *patterns: Pattern) -> None:
+        self._session.set_breakpoints(tuple([pattern.text for pattern in patterns]))
+
+    async def _drop(self, asked: debug_commands.Drop) -> Answer:
+        number = asked.message or next(iter(self.held), 0)
+        delivery = self.run.find_message(number)
+        if number not in self.held or delivery is None:
+            raise UsageError(
+                "a live cluster can drop only a message that is about to be read; "
+                "stop at one first, as in 'to VoteResponse'"
+            )
+        self._drop_at.add(delivery.sent.receiver)
+        return self._answer_with(f"m{number} will be dropped when the cluster resumes")
+
+    async def _run_lab_command(self, asked: debug_commands.LabCommand) -> Answer:
+        command = asked.command
+        if isinstance(command, _FREEZE_COMMANDS):
+            raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
+        if isinstance(command, _NEEDS_RUNNING_CLUSTER):
+            await self._resume()
+        done = await self._command(command.canonical())
+        if isinstance(command, model.Crash) and done.ok:
+            crashed = next(
+                fault.fault.targets for fault in reversed(self.view.faults.values()) if fault.fault.kind == "crash"
+            )
+            await self._wait_until(
+                lambda: all(self.view.nodes[node].process == "down" for node in crashed), _FREEZE_WITHIN_S
+            )
+        await self._freeze()
+        if not done.ok:
+            raise UsageError(done.answer)
+        return self._answer_with(done.answer)
+
+    async def _undo(self, asked: debug_commands.Undo) -> Answer:
+        """End the newest fault, like the lab's `undo`."""
+        return await self._run_lab_command(debug_commands.LabCommand(model.Undo()))
+
+    # ---- shutdown -----------------------------------------------------------------------------------------------
+
+    async def heal(self) -> None:
+        """Resume the lab, heal all faults, and wait for the next check of acknowledged writes."""
+        self._set_breakpoints()
+        await self._resume()
+        before = self.view
+        await self._command("heal")
+        await self._wait_until(lambda: self.view.acked is not before.acked, _COUNT_WITHIN_S)
+
+
+@asynccontextmanager
+async def open_live_debugger(
+    spec: LabSpec, write: WriteFile, for_us: Micros, kind: type[LiveDebugger] = LiveDebugger
+) -> AsyncIterator[LiveDebugger]:
+    """Start a lab and yield its debugger; stop the lab on exit. Errors of `LiveSession.open` and `ready` propagate."""
+    session = await LiveSession.open(spec, "debugger")
+    try:
+        async with asyncio.TaskGroup() as tasks:
+            try:
+                debugger = kind(session, write, for_us)
+                tasks.create_task(debugger.listen())
+                await debugger.ready()
+                yield debugger
+            finally:
+                await session.close(end=True)
+    except BaseExceptionGroup as group:
+        raise group.exceptions[0] from None
+
+
+_HANDLERS: Final[dict[type, Callable[[LiveDebugger, Any], Awaitable[Answer]]]] = {
+    debug_commands.GoTo: LiveDebugger._go_to,
+    debug_commands.Move: LiveDebugger._step_forward,
+    debug_commands.Continue: LiveDebugger._continue_for,
+    debug_commands.Break: LiveDebugger._break,
+    debug_commands.Drop: LiveDebugger._drop,
+    debug_commands.LabCommand: LiveDebugger._run_lab_command,
+    debug_commands.Undo: LiveDebugger._undo,
+}

@@ -1,0 +1,146 @@
+"""One branch of a simulated run in the debugger, simulated lazily and traced as it advances.
+
+The trace of every simulated step is kept, so moving back costs nothing. `RECORDED_STEPS_MAX` bounds the memory.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator
+from typing import Final
+
+from cluster.causes.debug_commands import ALIASES
+from cluster.causes.entries import first_step_with_entry
+from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.trace import RunTrace, TracedMessage
+from cluster.check.violation import Violation
+from cluster.commands import display_command
+from cluster.core.errors import UsageError
+from cluster.core.types import Micros, NodeId
+from cluster.sim.run import Outcome, build_outcome
+from cluster.sim.setup import Setup
+from cluster.sim.stepped_run import SteppedRun
+from cluster.sim.turn_recorder import TurnRecorder
+from cluster.sim.world import World
+
+RECORDED_STEPS_MAX: Final = 200_000  # about 120 MB
+_STEPS_AT_ONCE = 1_000  # steps to simulate between two checks of a search condition
+
+
+class Branch:
+    """A simulated run that implements the `DebuggableRun` protocol.
+
+    Attributes:
+        name: "a" for the original run, a later letter for a branch.
+        parent: The name of the branch that this one forked from, or "".
+        fork_step: The step of the parent at which this branch forked.
+        trace: The trace of the steps simulated so far.
+    """
+
+    def __init__(self, name: str, setup: Setup, parent: str = "", began: int = 0) -> None:
+        if setup.steps > RECORDED_STEPS_MAX:
+            raise UsageError(
+                f"a run of {setup.steps:,} steps is too long to debug: the limit is {RECORDED_STEPS_MAX:,} steps"
+            )
+        self.name = name
+        self.setup = setup
+        self.parent = parent
+        self.fork_step = began
+        self.trace = RunTrace()
+        self._turn_recorder = TurnRecorder(self.trace.add)
+        self._stepped_run = SteppedRun(setup, turn_recorder=self._turn_recorder)
+
+    @property
+    def nodes(self) -> tuple[NodeId, ...]:
+        return self.setup.members
+
+    @property
+    def mistakes(self) -> tuple[str, ...]:
+        """The names of the injected bugs."""
+        return self.setup.mistakes
+
+    @property
+    def steps_available(self) -> int:
+        """The number of steps simulated so far."""
+        return self._stepped_run.world.steps
+
+    @property
+    def over(self) -> bool:
+        """Whether the run has ended."""
+        return self._stepped_run.over
+
+    @property
+    def violation(self) -> Violation | None:
+        """The violation found so far. It ends the run, so it belongs to the last step."""
+        return self._stepped_run.violation
+
+    @property
+    def violation_step(self) -> int:
+        return self.steps_available
+
+    @property
+    def branch_command(self) -> str:
+        """The command that created this branch, as it is displayed, or "" for the original run."""
+        if not self.parent:
+            return ""
+        _, _, command = self.setup.overrides[-1].split(" ", 2)
+        verb, space, arguments = command.partition(" ")
+        return display_command(f"{ALIASES.get(verb, verb)}{space}{arguments}")
+
+    def at_us(self, step: int) -> Micros:
+        """Return the time of a step that has been simulated."""
+        return self._turn_recorder.times[step]
+
+    def step_at(self, at_us: Micros) -> int | None:
+        """Return the last step at or before a time, or None if the run ends earlier."""
+        while not self.over and self._turn_recorder.times[-1] <= at_us:
+            self._stepped_run.advance(_STEPS_AT_ONCE)
+        return None if self._turn_recorder.times[-1] < at_us else bisect_right(self._turn_recorder.times, at_us) - 1
+
+    def advance_to(self, step: int) -> bool:
+        """Simulate up to `step`. Return False if the run ends earlier."""
+        if step > self.steps_available and not self.over:
+            self._stepped_run.advance(step - self.steps_available)
+        return step <= self.steps_available
+
+    def world_at(self, step: int) -> World:
+        """Replay the run up to `step` and return its world, a separate copy that the caller owns."""
+        simulation = SteppedRun(self.setup)
+        simulation.advance(step)
+        return simulation.world
+
+    def finish(self) -> None:
+        """Simulate to the end of the run."""
+        while not self.over:
+            self._stepped_run.advance(RECORDED_STEPS_MAX)
+
+    def outcome(self) -> Outcome:
+        """Finish the run and return its outcome."""
+        self.finish()
+        return build_outcome(self._stepped_run)
+
+    def find_message(self, number: int) -> TracedMessage | None:
+        """Simulate until a message is received or lost, and return it. Return None if `number` is not a message id."""
+        while not self.over and not self._has_outcome(number):
+            self._stepped_run.advance(_STEPS_AT_ONCE)
+        return self.trace.message(number)
+
+    def first_step_with_index(self, node: NodeId, index: int) -> int | None:
+        """Simulate until the log of `node` first reaches `index`. Return that step, or None if it never does."""
+        while (step := first_step_with_entry(self.trace, node, index)) is None and not self.over:
+            self._stepped_run.advance(_STEPS_AT_ONCE)
+        return step
+
+    def _has_outcome(self, number: int) -> bool:
+        message = self.trace.message(number)
+        return self._stepped_run.world.order >= number if message is None else bool(message.taken or message.lost)
+
+    def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
+        """Yield the matches after step `after`, simulating further steps on demand."""
+        while True:
+            known = self.steps_available
+            yield from find_hits(self.trace, pattern, after)
+            if self.over:
+                return
+            after = max(after, known)
+            self._stepped_run.advance(_STEPS_AT_ONCE)

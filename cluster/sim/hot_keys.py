@@ -1,0 +1,36 @@
+"""The hot keys that all clients share. Keys are named `GENERATION/kNUMBER`, so they sort by generation.
+
+Invariant: the generation only increases. A key of an earlier generation is never chosen again, so the checker can
+finish with it and free its history.
+"""
+
+from __future__ import annotations
+
+from cluster.sim.rng import SeededRng
+
+HOT_KEYS = 3
+OPERATIONS_PER_KEY = 200
+
+
+class HotKeyChooser:
+    """Picks random hot keys, and starts a new generation after about `OPERATIONS_PER_KEY` uses of each."""
+
+    def __init__(self) -> None:
+        self.key_generation = 0
+        self._keys_chosen = 0
+
+    def next(self, dice: SeededRng) -> str:
+        self._keys_chosen += 1
+        if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
+            self.key_generation = self.key_generation + 1
+            self._keys_chosen = 0
+        return f"{generation_prefix(self.key_generation)}/k{dice.randrange(HOT_KEYS)}"
+
+
+def generation_prefix(key_generation: int) -> str:
+    """Return a prefix that sorts before all keys of this generation and after all keys of earlier ones."""
+    return f"{key_generation:07d}"
+
+
+def generation_of_key(key: str) -> int:
+    return int(key.partition("/")[0])

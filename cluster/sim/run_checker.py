@@ -1,0 +1,250 @@
+"""Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
+
+The monitors are those of a live lab, but get more data here: besides the periodic samples, they see a node's state
+after every role change and vote.
+
+Invariants:
+- The first violation ends the run, because later behaviour proves nothing more.
+- A listener receives the monitors' events and the rest of a lab's telemetry. Attaching one does not change the run.
+- Memory is bounded: a retired hot key gets a final check, and its history is then dropped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from cluster.check.invariants import Monitors
+from cluster.check.linearizability import LiveChecker
+from cluster.check.violation import Violation
+from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent
+from cluster.core.raft.ready import (
+    MembershipChanged,
+    RoleChanged,
+    SnapshotInstalled,
+    SnapshotTaken,
+    StorageStalled,
+    Truncated,
+    VoteDecided,
+)
+from cluster.core.types import Role
+from cluster.sim.counters import RunCounters
+from cluster.sim.hot_keys import generation_of_key
+from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
+from cluster.telemetry.events import Event, NodeState, TermRun
+from cluster.telemetry.node_state import build_node_state
+from cluster.telemetry.replica_events import to_telemetry_event
+
+if TYPE_CHECKING:
+    from cluster.sim.host import Host
+    from cluster.sim.world import World
+
+# The reports that a monitor reads. After those in `_REPORTS_WITH_STATE`, the node's full state is checked too.
+_MONITORED_REPORTS = frozenset(
+    {RoleChanged, VoteDecided, Truncated, StorageStalled, AppliedDigest, LeaderCommitted, MembershipChanged}
+)
+_REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
+_SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
+_TERM_RUNS_MAX = 12
+# Several generations of keys, so that even the slowest operation has finished when its key is dropped.
+HOT_KEYS_KEPT = 24
+
+
+RunListener = Callable[[Event | HistoryLine], None]
+
+
+class ViolationFound(Exception):
+    """Raised to leave the event loop when an invariant is violated."""
+
+    def __init__(self, violation: Violation) -> None:
+        super().__init__(violation.evidence)
+        self.violation = violation
+
+
+class RunChecker:
+    """Runs the checks of one simulation. Any method that detects a violation raises `ViolationFound`."""
+
+    def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
+        self._world = world
+        self._run_listener = run_listener
+        self._monitors = Monitors()
+        self._feed = self._monitors.feed
+        self._checker = LiveChecker()
+        self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
+        self.counters = RunCounters()
+        self.dropped = 0
+        self.changed = False  # the current node's role or vote changed: check its state after this input
+        self._recent_hot_keys: dict[str, None] = {}  # the newest keys, and older ones with open operations
+        self._last_forgotten_generation = -1
+
+    # ---- node events --------------------------------------------------------------------------------------------
+
+    def emit(self, event: Event | HistoryLine) -> None:
+        """Send an event to the listener only, bypassing the monitors."""
+        if self._run_listener is not None:
+            self._run_listener(event)
+
+    @property
+    def has_listener(self) -> bool:
+        return self._run_listener is not None
+
+    def check_event(self, event: Event | HistoryLine) -> None:
+        """Send an event to the listener and the monitors."""
+        if self._run_listener is not None:
+            self._run_listener(event)
+        violations = self._feed(event)
+        if violations:
+            raise ViolationFound(violations[0])
+
+    def report(self, host: Host, report: ReplicaEvent) -> None:
+        """Count a replica's report, and forward it as a telemetry event."""
+        kind = type(report)
+        if kind not in _MONITORED_REPORTS:
+            self.counters.snapshots += kind in _SNAPSHOTS
+            if (
+                self._run_listener is not None
+                and (shown := to_telemetry_event(host.node, self._world.now, report)) is not None
+            ):
+                self._run_listener(shown)
+            return
+        event = to_telemetry_event(host.node, self._world.now, report)
+        if kind is Truncated:
+            self.counters.truncations += 1
+        elif isinstance(report, RoleChanged) and report.role is Role.LEADER:
+            self.counters.leader_changes += 1
+        elif isinstance(report, MembershipChanged):
+            self.counters.config_changes += report.committed
+        if event is not None:
+            self.check_event(event)
+        if kind in _REPORTS_WITH_STATE:
+            self.changed = True
+
+    def check_all_states(self, hosts: Iterable[Host]) -> None:
+        """Check the state of all running nodes.
+
+        Non-leaders whose state is unchanged are skipped, except the first node, whose sample advances the monitors'
+        clock.
+        """
+        first = True
+        for host in hosts:
+            if not host.paused:
+                self.check_state(host, in_any_case=first)
+                first = False
+
+    def check_state(self, host: Host, *, in_any_case: bool = True) -> None:
+        """Send a node's state to the monitors. Call it between inputs, when the state agrees with the reports."""
+        self.changed = False
+        replica = host.replica
+        if replica is None or replica.raft is None:
+            return
+        if self._run_listener is not None:
+            now = host.protocol_now()
+            self.check_event(build_node_state(replica, host.metrics(now), now, self._world.now))
+            return
+        # Fast path for a run without a listener: fill in only the fields that the monitors read.
+        raft = replica.raft.state
+        world = self._world
+        leads = raft.role is Role.LEADER
+        runs = raft.log.runs(_TERM_RUNS_MAX)
+        log = raft.log
+        seen = (
+            host.epoch,
+            raft.role,
+            raft.term,
+            raft.vote,
+            raft.leader,
+            raft.commit,
+            replica.store.applied,
+            log.last_index,
+            runs,
+            host.disk.idle,
+        )
+        if seen == host.seen and not leads and not in_any_case:
+            return
+        if host.seen is None or host.seen[-2] is not runs:
+            host.shown_runs = tuple([TermRun(first, term) for first, term in runs])
+        host.seen = seen
+        now = host.protocol_now()
+        self.check_event(
+            NodeState(
+                host.node,
+                world.now,
+                host.epoch,
+                raft.role.value,
+                raft.term,
+                raft.vote,
+                raft.leader,
+                raft.commit,
+                replica.store.applied,
+                log.last_index,
+                host.shown_runs,
+                (),
+                replica.raft.quorum_age_us(now) if leads else -1,
+                -1,
+                0,
+                0,
+                0 if host.disk.idle else max(1, replica.raft.disk_busy_us(now)),
+                0,
+                (),
+                0,
+                0,
+                0,
+                0,
+                (),
+                (),
+                0,
+                0,
+                0,
+            )
+        )
+
+    # ---- client history -----------------------------------------------------------------------------------------
+
+    def history(self, line: HistoryLine) -> None:
+        """Count and check one line of client history. Lines must arrive in the order of simulation time."""
+        kind = line.kind
+        if kind == "ok":
+            if line.f == "read":
+                self.counters.reads += 1
+            else:
+                self.counters.acked += 1
+        elif kind == "info":
+            self.counters.unknown += 1
+        if line.key.startswith(SLOT_PREFIX):
+            self.emit(line)
+            return  # a slot has one writer, and is checked by the count of acknowledged writes
+        if kind == "invoke" and line.key not in self._recent_hot_keys:
+            self._add_hot_key(line.key)
+        self.emit(line)
+        for check in self._history_checks:
+            violation = check(line)
+            if violation is not None:
+                raise ViolationFound(violation)
+
+    def _add_hot_key(self, key: str) -> None:
+        """Track a new hot key. Beyond the limit, check and drop the oldest keys once they have no open operations."""
+        assert generation_of_key(key) > self._last_forgotten_generation, f"{key} was retired, but is used again"
+        self._recent_hot_keys[key] = None
+        while len(self._recent_hot_keys) > HOT_KEYS_KEPT:
+            oldest = next(iter(self._recent_hot_keys))
+            if not self._checker.idle(oldest):
+                return
+            del self._recent_hot_keys[oldest]
+            self._last_forgotten_generation = generation_of_key(oldest)
+            if (violation := self._checker.forget(oldest)) is not None:
+                raise ViolationFound(violation)
+
+    def finish(self) -> None:
+        """Run the final linearizability check at the end of the history."""
+        for violation in self._checker.finish():
+            raise ViolationFound(violation)
+
+    @property
+    def unchecked_reason(self) -> str:
+        """The reason why part of the history could not be checked, or "" if all of it was."""
+        return "" if self._checker.state != "unknown" else self._checker.evidence
+
+    @property
+    def recent_keys(self) -> tuple[str, ...]:
+        """The newest keys that clients used."""
+        return tuple(self._recent_hot_keys)[-6:]

@@ -1,0 +1,127 @@
+"""Runs the `every` and `expect` commands of a live lab.
+
+Invariants:
+- A repetition is a lease: it has an id, is healed and undone like a fault, and is suspended while the lab is frozen.
+- A missed expectation sets the check `expectations` to violated for the rest of the run.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from cluster.clock.lab_clock import LabClock
+from cluster.clock.monotonic import now_us
+from cluster.commands.model import Every, Expect
+from cluster.commands.roster import Roster
+from cluster.core.types import MS, SECOND, Micros
+from cluster.faults.leases import Lease, LeaseTable
+from cluster.supervisor.checkers import LiveCheckers, all_sockets_read
+from cluster.supervisor.event_hub import EventHub
+from cluster.telemetry.command_outcome import CommandOutcome, CommandResult
+from cluster.telemetry.events import LightChanged
+from cluster.telemetry.script.expectation import CANCELLED, CHECK_NAME, ExpectationCheck
+from cluster.telemetry.script.results import repetition_client_name
+from cluster.telemetry.view import ClusterView
+
+_WRITES_POLL_US: Micros = 20 * MS
+
+
+async def repeat(lease: Lease, leases: LeaseTable, clock: LabClock, submit: Callable[[str, int, str], None]) -> None:
+    """Submit the command of an `every` for as long as its lease is active."""
+    assert isinstance(lease.command, Every), "nothing else repeats"
+    text = lease.command.command.canonical()
+    every_us = lease.command.every_us
+    due_us = clock.now(now_us())
+    while lease.id in leases:
+        if not leases.frozen:
+            submit(repetition_client_name(lease.id), 0, text)
+        due_us = max(due_us + every_us, clock.now(now_us()))  # repetitions missed during a stall are skipped
+        await clock.sleep(due_us - clock.now(now_us()))
+
+
+class Expectations:
+    """The `expect` commands of a lab that have no result yet."""
+
+    def __init__(self, event_hub: EventHub, checkers: LiveCheckers) -> None:
+        self._event_hub = event_hub
+        self._checkers = checkers
+        self._open: list[_OpenExpectation] = []
+        self._missed = 0
+
+    def start(self, expect: Expect, roster: Roster, repetition: str) -> Awaitable[CommandResult]:
+        """Start checking now, and return an awaitable for the result.
+
+        `repetition` is the client name of the `every` that submitted the command, or "".
+        """
+        expectation = _OpenExpectation(self._event_hub, expect, roster, repetition)
+        self._open.append(expectation)
+        self._checkers.write_listeners.append(expectation.check.record_write)
+        return self._wait(expectation)
+
+    def conclude_expired(self) -> None:
+        """Settle the expectations whose window has ended. Call this before another command runs."""
+        for expectation in self._open:
+            expectation.conclude_if_over()
+
+    def cancel_repeated(self, ended: tuple[Lease, ...], *, everything: bool = False) -> None:
+        """Cancel the expectations of ending repetitions, whose windows would extend into the healed cluster."""
+        names = {repetition_client_name(lease.id) for lease in ended}
+        for expectation in self._open:
+            if expectation.repetition and (everything or expectation.repetition in names):
+                expectation.cancel()
+
+    async def _wait(self, expectation: _OpenExpectation) -> CommandResult:
+        """Wait for the result, and report a miss as a violation."""
+        check = expectation.check
+        try:
+            result = await expectation.wait()
+        finally:
+            self._checkers.write_listeners.remove(check.record_write)
+            self._open.remove(expectation)
+        if result.outcome is CommandOutcome.MISSED:
+            self._missed += 1
+            evidence = f"{check.expect.canonical()}: {result.detail}"
+            self._event_hub.emit(
+                LightChanged(now_us(), CHECK_NAME, "violated", evidence, self._missed, check.violation_detail)
+            )
+        return result
+
+
+class _OpenExpectation:
+    """Evaluates one expectation against the lab's view until it has a result."""
+
+    def __init__(self, event_hub: EventHub, expect: Expect, roster: Roster, repetition: str) -> None:
+        self._event_hub = event_hub
+        self.repetition = repetition
+        self.check = ExpectationCheck(expect, roster, now_us())
+        self._result = self.check.evaluate(event_hub.view, self.check.began_us)
+
+    def cancel(self) -> None:
+        self._result = self._result or CANCELLED
+
+    def conclude_if_over(self) -> None:
+        if self.check.ends_before(now_us()):
+            self._result = self._result or self.check.conclude(self._event_hub.view)
+
+    async def wait(self) -> CommandResult:
+        await (self._wait_for_writes() if self.check.expect.what == "writes" else self._wait_for_state())
+        return self._result or self.check.conclude(self._event_hub.view)
+
+    def _is_decided(self, view: ClusterView, at_us: Micros) -> bool:
+        self._result = self._result or self.check.evaluate(view, at_us)
+        return self._result is not None
+
+    async def _wait_for_state(self) -> None:
+        await self._event_hub.wait_until(
+            lambda view: self._is_decided(view, now_us()), max(0, self.check.deadline_us - now_us())
+        )
+
+    async def _wait_for_writes(self) -> None:
+        """Evaluate only up to the time when all sockets were read, so that a busy supervisor is not seen as a gap."""
+        while True:
+            read_us = await all_sockets_read()
+            left_us = self.check.deadline_us - read_us
+            if self._is_decided(self._event_hub.view, read_us) or left_us <= 0:
+                return
+            await asyncio.sleep(min(left_us, _WRITES_POLL_US) / SECOND)

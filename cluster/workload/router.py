@@ -1,0 +1,82 @@
+"""Routes requests to the leader: the last known one, then the one that a rejection names, then another node.
+
+Invariants:
+- An operation is resent only after a definite "not leader" rejection, immediately and a limited number of times.
+- If no known voter responds, the other nodes are tried, because membership changes may have replaced all voters.
+"""
+
+from __future__ import annotations
+
+from cluster.core.kv.ops import Operation, Reply, Watch
+from cluster.core.types import MS, Micros, NodeId, Rng
+from cluster.workload.connection import Connection
+from cluster.workload.watch_stream import WatchStream
+
+_REDIRECTS_MAX = 3
+# The lower bound on the timeout of a single request.
+_SHORTEST_TIMEOUT_US: Micros = 20 * MS
+
+
+class Router:
+    """Lazy connections to all nodes. `target` is the node that receives the next request."""
+
+    def __init__(
+        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Rng
+    ) -> None:
+        self._client = client
+        self._secret = secret
+        self._connections: dict[NodeId, Connection] = {}
+        self._voters = list(voters)
+        self._unresponsive_nodes: set[NodeId] = set()  # since the last successful request
+        self.update_members(members)
+        self._rng = dice
+        self.target: NodeId = self._choose_node(excluding=None)
+
+    def update_members(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:
+        """Add new nodes with their ports and replace the voters. Empty `voters` keeps the current ones."""
+        for node, port in members.items():
+            if node not in self._connections:
+                self._connections[node] = Connection(self._client, port, self._secret)
+        self._voters = [node for node in voters if node in self._connections] or self._voters
+
+    async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
+        """Send an operation, following redirects. Return the reply and the last node tried."""
+        reply = Reply("fail", error="nobody was asked")
+        asked = self.target
+        for _ in range(_REDIRECTS_MAX + 1):
+            asked = self.target
+            reply = await self._connections[asked].request(operation, max(timeout_us, _SHORTEST_TIMEOUT_US))
+            if reply.outcome == "ok":
+                if self._unresponsive_nodes:
+                    self._unresponsive_nodes.clear()
+                return reply, asked
+            if reply.outcome == "unknown" or not self._connections[asked].connected:
+                self._unresponsive_nodes.add(asked)
+                self.target = self._choose_node(excluding=asked)
+                return reply, asked
+            if reply.leader == asked or reply.leader not in self._connections:
+                self.target = self._choose_node(excluding=asked)
+                return reply, asked
+            self.target = reply.leader
+        return reply, asked
+
+    async def watch(self, watch: Watch, timeout_us: Micros) -> WatchStream:
+        """Start a watch on the current target; any voter can serve it. If connecting fails, change the target."""
+        asked = self.target
+        stream = await self._connections[asked].watch(watch, max(timeout_us, _SHORTEST_TIMEOUT_US))
+        if not self._connections[asked].connected:
+            self._unresponsive_nodes.add(asked)
+            self.target = self._choose_node(excluding=asked)
+        return stream
+
+    def _choose_node(self, excluding: NodeId | None) -> NodeId:
+        others = [node for node in self._voters if node != excluding and node not in self._unresponsive_nodes]
+        if not others and self._unresponsive_nodes:  # try the non-voters, then the voters again
+            self._unresponsive_nodes.clear()
+            others = [node for node in self._connections if node != excluding and node not in self._voters]
+        others = others or [node for node in self._voters if node != excluding] or self._voters
+        return others[self._rng.randrange(len(others))]
+
+    def close(self) -> None:
+        for connection in self._connections.values():
+            connection.close()

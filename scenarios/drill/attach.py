@@ -1,0 +1,273 @@
+"""The attach server and client of a drill, for instructors and observers.
+
+An instructor sees the root cause and may intervene. An observer sees only what the trainee sees.
+
+Invariants:
+- The drill continues while clients come and go, and is no longer listed once its process exits
+  (`cluster.runtime.platform.named_socket`).
+- Only the same OS user may attach.
+- Only an instructor receives the root cause before the drill ends.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+import time
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager, suppress
+from typing import Final, Literal
+
+import msgspec
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.net.attach import AttachServer
+from cluster.net.connection import FramedConnection
+from cluster.net.framing import Codec
+from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.debrief import describe_key_signal
+from scenarios.drill.plan import Plan
+from scenarios.drill.session import Answer, DrillSession
+
+Role = Literal["instructor", "observer"]
+ATTACHED_CLIENTS_MAX = 16
+INSTRUCTOR_HELP: Final = (
+    "commands: hint TEXT (shown to the trainee) · note TEXT (for the debrief) · inject FAULT (such as pause payd 3s)"
+    " · wait (hold the next batch) · go (release it) · leave"
+)
+_NAME: Final = "faultline-drill-{uid}-{pid}-{seed}"
+_BACKLOG_MAX = 1_000
+
+
+class AttachRequest(msgspec.Struct, frozen=True, array_like=True, tag="sit"):
+    """A client's first message, which declares its role."""
+
+    role: Role
+
+
+class InstructorLine(msgspec.Struct, frozen=True, array_like=True, tag="said"):
+    """A command line from an instructor."""
+
+    text: str
+
+
+class DrillMessage(msgspec.Struct, frozen=True, array_like=True, tag="told"):
+    """A drill event or the response to a command. `at_s` counts from the start of the drill."""
+
+    at_s: float
+    text: str
+
+
+FROM_CLIENT: Codec[AttachRequest | InstructorLine] = Codec(AttachRequest | InstructorLine)
+TO_CLIENT: Codec[DrillMessage] = Codec(DrillMessage)
+
+
+class DrillAttachServer(AttachServer["_ClientConnection"]):
+    """The instructors and observers of one drill. A client that attaches late first receives the recent events."""
+
+    def __init__(self, shift: DrillSession, card: IncidentSpec, plan: Plan) -> None:
+        super().__init__(ATTACHED_CLIENTS_MAX)
+        self._shift = shift
+        self._card = card
+        self._plan = plan
+        self._began_s = time.monotonic() - shift.log().lasted_s
+        self._backlog: list[DrillMessage] = []
+        self._ended = False
+        shift.listeners.append(self._broadcast)
+
+    def _broadcast(self, text: str) -> None:
+        event = DrillMessage(self.now_s, text)
+        self._backlog = [*self._backlog, event][-_BACKLOG_MAX:]
+        for client in self.clients:
+            client.send(TO_CLIENT, event)
+
+    @property
+    def now_s(self) -> float:
+        return round(time.monotonic() - self._began_s, 1)
+
+    def admit(self, client: _ClientConnection, role: Role) -> None:
+        """Send the introduction and the backlog, then attach the client."""
+        for text in self._introduction(role):
+            client.send(TO_CLIENT, DrillMessage(0.0, text))
+        for event in self._backlog:
+            client.send(TO_CLIENT, event)
+        self.attach(client)
+
+    def _introduction(self, role: Role) -> list[str]:
+        """Return a new client's first lines. For an observer, they must not reveal the root cause."""
+        expected = f"service objective: {self._card.seed.task}"
+        if role == "observer":
+            return [expected]
+        head = self._card.scenario
+        drill = self._card.drill
+        hints = [f"suggested hint: {hint}" for hint in drill.hints]
+        return [
+            f"{head.slug}: {head.title}",
+            expected,
+            f"root cause: {drill.right}",
+            describe_key_signal(self._card),
+            *hints,
+            INSTRUCTOR_HELP,
+        ]
+
+    def detach(self, client: _ClientConnection) -> None:
+        super().detach(client)
+        if not any(other.role == "instructor" for other in self.clients):
+            self._shift.set_hold(False)  # no instructor is left to release the hold
+
+    def execute(self, text: str, answer: Answer) -> str:
+        """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
+
+        The result of `inject` is passed to `answer` later.
+        """
+        word, _, rest = " ".join(text.split()).partition(" ")
+        match word.lower():
+            case "hint" | "note" | "inject" if not rest:
+                raise UsageError(
+                    f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}"
+                )
+            case "hint":
+                self._shift.add_remark("hint", rest)
+                return "hint sent to the trainee"
+            case "note":
+                self._shift.add_remark("note", rest)
+                return "note saved for the debrief"
+            case "inject":
+                return self._shift.inject(rest, answer)
+            case "wait" | "go":
+                self._shift.set_hold(word.lower() == "wait")
+                return "next batch on hold until you type go" if word.lower() == "wait" else "drill resumed"
+        raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
+
+    def end(self, text: str) -> None:
+        """Send a final message and close all connections. Only the first call has an effect."""
+        if self._ended:
+            return
+        self._ended = True
+        self._broadcast(text)
+        self.close_clients()
+
+
+class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
+    def __init__(self, server: DrillAttachServer) -> None:
+        super().__init__(FROM_CLIENT)
+        self._server = server
+        self.role: Role | None = None
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        if self._server.full or not peer_is_same_user(transport.get_extra_info("socket")):
+            self.abort()
+
+    def received(self, message: AttachRequest | InstructorLine) -> None:
+        if isinstance(message, AttachRequest):
+            if self.role is None:
+                self.role = message.role
+                self._server.admit(self, message.role)
+            return
+        if self.role != "instructor":
+            self._respond("observers cannot send commands")
+            return
+        try:
+            response = self._server.execute(message.text, self._respond)
+        except UsageError as error:
+            response = str(error)
+        self._respond(response)
+
+    def _respond(self, text: str) -> None:
+        self.send(TO_CLIENT, DrillMessage(self._server.now_s, text))
+
+    def ended(self) -> None:
+        self._server.detach(self)
+
+
+@asynccontextmanager
+async def serve_drill(shift: DrillSession, card: IncidentSpec, plan: Plan) -> AsyncIterator[DrillAttachServer]:
+    """Accept instructors and observers for the duration of the block."""
+    seats = DrillAttachServer(shift, card, plan)
+    with ExitStack() as cleanup:
+        with suppress(OSError):  # a sandbox may forbid the socket; the drill then runs without other clients
+            endpoint = cleanup.enter_context(named_socket(RunningDrill(os.getpid(), plan.seed).socket_name))
+            await seats.listen(lambda: _ClientConnection(seats), endpoint)
+            cleanup.callback(seats.stop_listening)
+        try:
+            yield seats
+        finally:
+            seats.end("the trainee left before the drill finished")
+
+
+class RunningDrill(msgspec.Struct, frozen=True, order=True):
+    """A running drill, identified by its process id and seed."""
+
+    pid: int
+    seed: int
+
+    @property
+    def socket_name(self) -> str:
+        return _NAME.format(uid=os.getuid(), pid=self.pid, seed=self.seed)
+
+    @property
+    def address(self) -> str:
+        """Return the address to connect to. Raises `OSError`."""
+        return named_socket_address(self.socket_name)
+
+
+def list_running_drills() -> list[RunningDrill]:
+    """Return this user's running drills, ordered by pid. Raises `EnvironmentFailed` if they cannot be listed."""
+    number = r"(\d+)"
+    found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number))
+    return sorted({RunningDrill(int(pid), int(seed)) for pid, seed in found})
+
+
+def match_named_sockets(pattern: str) -> list[tuple[str, ...]]:
+    """Return the groups of `pattern` for each named socket that it matches.
+
+    Raise `EnvironmentFailed` if the sockets cannot be listed.
+    """
+    try:
+        names = list_named_sockets()
+    except OSError as error:
+        raise EnvironmentFailed(f"cannot list running drills: {error}") from error
+    return [found.groups() for name in names if (found := re.fullmatch(pattern, name))]
+
+
+class DrillClient(FramedConnection[DrillMessage]):
+    """A client's connection to a drill.
+
+    Attributes:
+        heard: The received messages, followed by None when the connection ends.
+        left: Whether this client ended the connection itself.
+    """
+
+    def __init__(self, role: Role) -> None:
+        super().__init__(TO_CLIENT)
+        self._role = role
+        self.messages: asyncio.Queue[DrillMessage | None] = asyncio.Queue()
+        self.left = False
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        super().connection_made(transport)
+        self.send(FROM_CLIENT, AttachRequest(self._role))
+
+    def leave(self) -> None:
+        """Disconnect. The drill continues."""
+        self.left = True
+        self.abort()
+
+    def send_command(self, text: str) -> None:
+        self.send(FROM_CLIENT, InstructorLine(text))
+
+    def received(self, message: DrillMessage) -> None:
+        self.messages.put_nowait(message)
+
+    def ended(self) -> None:
+        self.messages.put_nowait(None)
+
+
+async def attach_to_drill(drill: RunningDrill, role: Role) -> DrillClient:
+    """Attach to a running drill. Raise `OSError` if the connection fails."""
+    visit = DrillClient(role)
+    await asyncio.get_running_loop().create_unix_connection(lambda: visit, drill.address)
+    return visit

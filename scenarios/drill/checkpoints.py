@@ -1,0 +1,89 @@
+"""Checkpoints a running drill, so that it can be resumed after its terminal, process or machine is lost.
+
+An interrupted drill stays resumable for a few minutes (`history.list_resumable`). After that, only its completed
+batches are reported.
+
+Invariants:
+- A drill that ends normally, or that the trainee quits, leaves no checkpoint.
+- Only one terminal can claim a checkpoint.
+"""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from cluster.core.errors import EnvironmentFailed
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.history import FORMAT, OPEN_NAME, Checkpoint, ClaimedCheckpoint, list_resumable, write
+from scenarios.drill.scoring import score_drill
+from scenarios.drill.session import DrillSession
+
+
+def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:
+    """Claim the newest resumable drill, or the newest with `seed`, by renaming its file. Return None if none is."""
+    for path, drill in reversed(list_resumable(folder)):
+        if seed in (None, drill.log.plan.seed) and drill.rest is not None:
+            own = _checkpoint_path(path.parent)
+            with suppress(FileNotFoundError):  # another terminal claimed it first
+                path.rename(own)
+                return ClaimedCheckpoint(own, drill.log, drill.rest, drill.blind)
+    return None
+
+
+@contextmanager
+def checkpointing(
+    folder: Path | None,
+    shift: DrillSession,
+    card: IncidentSpec,
+    *,
+    blind: bool,
+    before: ClaimedCheckpoint | None = None,
+) -> Iterator[Path | None]:
+    """Write a checkpoint after each drill event and yield its path. `before` is the checkpoint being resumed.
+
+    The file is removed on normal exit and on ctrl+c. Other exits look like a lost terminal, so a caller that quits
+    in another way must remove the file itself.
+    """
+    if folder is None:
+        yield None
+        return
+    path = before.file if before is not None else _checkpoint_path(folder)
+
+    def write_checkpoint(_: str = "") -> None:
+        log = shift.log()
+        with suppress(EnvironmentFailed):  # a full disk is reported when the final result is saved
+            write(
+                path,
+                Checkpoint(
+                    FORMAT,
+                    time.time(),
+                    blind,
+                    log,
+                    score_drill(log, card.drill),
+                    ended=False,
+                    rest=shift.resume_state(),
+                ),
+            )
+
+    write_checkpoint()
+    shift.listeners.append(write_checkpoint)
+    try:
+        yield path
+    except KeyboardInterrupt:
+        path.unlink(missing_ok=True)
+        raise
+    except BaseException:
+        write_checkpoint()
+        raise
+    else:
+        path.unlink(missing_ok=True)
+    finally:
+        shift.listeners.remove(write_checkpoint)
+
+
+def _checkpoint_path(folder: Path) -> Path:
+    return folder / OPEN_NAME.format(stamp=time.strftime("%Y%m%d-%H%M%S"), pid=os.getpid())

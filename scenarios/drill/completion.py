@@ -1,0 +1,65 @@
+"""Completion and inline help for the on-call console's command line.
+
+The functions are pure. The commands are those of `drill --lines` and of scripts (see `actions` and `queries`).
+"""
+
+from __future__ import annotations
+
+from cluster.core.errors import UsageError
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.actions import VERBS, command_name, parse_action, stored_verb
+from scenarios.drill.plan import Plan
+from scenarios.drill.scoring import HINT_COST
+
+USAGES = {
+    "ack": "ack: acknowledge the page",
+    "status": "status: show the last batch and the page status",
+    "ps": "ps: list the processes and the longest gap in each log",
+    "log": "log PROCESS [TEXT]: show the log of a process",
+    "find": "find TEXT: search all logs, for example for an order ID",
+    "changes": "changes: list changes made by you or by a release",
+    "pin": "pin FILE: pin a log file as evidence",
+    "causes": "causes: list the possible root causes",
+    "diagnose": "diagnose CAUSE: choose the root cause by letter, ID or a unique phrase",
+    "note": "note TEXT: write the summary for the post-mortem",
+    "hint": f"hint: show the next hint (costs {HINT_COST} points)",
+    "settings": "settings: list the service settings and their values",
+    "mitigate": "mitigate SETTING VALUE: change a setting",
+    "restart": "restart PROCESS: restart a process in the running batch",
+    "resolve": "resolve: resolve the incident (needs two consecutive clean batches)",
+}
+
+
+def complete_line(
+    text: str, card: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
+) -> tuple[str, ...]:
+    """Return the completed command lines that start with `text`."""
+    verb, space, rest = text.partition(" ")
+    if not space:
+        return tuple(word for word in USAGES if word.startswith(text.lower()))
+    name, named, _ = rest.partition(" ")
+    adjustable = {toggle.name: toggle.values for toggle in card.toggle if not toggle.staged}
+    known = {
+        "log": processes,
+        "restart": processes,
+        "pin": files,
+        "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
+        "set": tuple(f"{name} {value}" for value in adjustable.get(name, ())) if named else tuple(adjustable),
+    }
+    return tuple(f"{verb} {word}" for word in known.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower()))
+
+
+def explain_line(text: str, card: IncidentSpec, plan: Plan) -> tuple[str, ...]:
+    """Return help lines for `text`: the action that it would perform, or its usage if it is incomplete."""
+    verb, _, rest = text.strip().partition(" ")
+    name = command_name(verb)
+    if name not in USAGES:
+        found = [word for word in USAGES if word.startswith(name)]
+        return (" · ".join(found or USAGES),)
+    if stored_verb(verb) not in VERBS or not rest:
+        return (USAGES[name],)
+    try:
+        deed = parse_action(text, card, plan.choices)
+    except UsageError as error:
+        return (USAGES[name], str(error))
+    return (f"{name} {deed.what}",)

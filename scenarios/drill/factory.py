@@ -1,0 +1,57 @@
+"""Builds the spec, plan and session for either kind of drill: an incident, or a fault in the lab cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from pathlib import Path
+
+from scenarios.card.model import IncidentSpec
+from scenarios.catalog import load, load_specs
+from scenarios.drill import plan as incident_plan
+from scenarios.drill.actions import DrillAction
+from scenarios.drill.alerting import AlertMonitor
+from scenarios.drill.console import Console
+from scenarios.drill.driver import Driver
+from scenarios.drill.effects import load_shipped
+from scenarios.drill.incident_driver import IncidentDriver
+from scenarios.drill.journal import Journal, Listener
+from scenarios.drill.lab import faults
+from scenarios.drill.lab.alerts import LabAlertMonitor
+from scenarios.drill.lab.driver import LabDriver
+from scenarios.drill.lab.observer import LabObserver
+from scenarios.drill.plan import Plan
+from scenarios.drill.session import DrillSession
+
+
+def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
+    """Return the incident spec for a drill. The lab drill's spec is generated from the seed."""
+    return faults.build_spec(seed) if slug == faults.LAB else load(slug).card
+
+
+def plan_drill(card: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+    """Plan a drill. `batches` limits the number of batches; 0 uses the level's default."""
+    if card.slug == faults.LAB:
+        return faults.plan_lab_drill(seed, level, batches)
+    measured = load_shipped(card.slug)
+    return incident_plan.plan_incident_drill(
+        card, load_specs(), seed, level, batches, measured.harmless if measured is not None else ()
+    )
+
+
+def create_session(
+    card: IncidentSpec,
+    plan: Plan,
+    script: tuple[DrillAction, ...],
+    runs: Path,
+    scale: float,
+    backends: Mapping[str, tuple[str, ...]],
+    tell: Listener,
+) -> DrillSession:
+    """Assemble a drill session that announces its events to `tell`. The lab drill ignores `runs` and `backends`."""
+    journal = Journal(tell)
+    driver: Driver
+    if card.slug == faults.LAB:
+        driver = LabDriver(card, plan, scale, journal, LabObserver(), LabAlertMonitor())
+    else:
+        driver = IncidentDriver(card, plan, runs, scale, backends, journal, AlertMonitor(card, scale, journal.page))
+    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, card.drill.hints))

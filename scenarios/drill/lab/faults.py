@@ -1,0 +1,257 @@
+"""The faults of the lab drill, and the plan, candidate root causes and incident spec generated for each.
+
+Invariants:
+- Only faults that a trainee can notice and tell apart are included. A slow disk, lossy link or skewed clock on one
+  node is not, because Raft masks it.
+- The same seed and level give the same drill.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from itertools import combinations, zip_longest
+from zlib import crc32
+
+import msgspec
+
+from cluster.core.types import NodeId
+from scenarios.card.diagnoses import Diagnosis
+from scenarios.card.model import Drill, IncidentSpec, ScenarioInfo, SeedRow, SettingSpec, VerdictRule
+from scenarios.card.processes import Proc
+from scenarios.drill.lab.alerts import join_nodes
+from scenarios.drill.lab.former_wordings import former_wordings
+from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
+
+LAB = "lab"  # used in place of an incident slug
+NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
+NO = "no"  # the idle value of the operator settings
+WHERE_TO_LOOK = "Compare the nodes: log gaps, replication lag, disk latency, peer RTT, and which nodes are suspected."
+# The longest allowed fault duration, which exceeds any drill.
+_FOR = "60min"
+
+
+class FaultKind(msgspec.Struct, frozen=True):
+    """A type of fault.
+
+    Attributes:
+        one: The root cause text for one node; `many` is the text for several.
+        command: The template of the lab command that injects it.
+        shows: The symptom by which a trainee can recognize it.
+        actions: The follow-up actions for the post-mortem.
+        counts: The numbers of nodes that it can affect.
+        steps: How many times the command is repeated, for a fault that builds up gradually.
+    """
+
+    one: str
+    many: str
+    command: str
+    shows: str
+    lesson: str
+    actions: tuple[str, ...]
+    counts: tuple[int, ...] = (1, 3)
+    steps: int = 1
+
+
+KINDS = {
+    "stopped": FaultKind(
+        one="Hung process on {nodes}",
+        many="Hung processes on {nodes}",
+        command=f"pause {{list}} {_FOR}",
+        shows="a hung process is listed as up but logs nothing",
+        lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
+error. The only symptom is silence, and only a timeout ends the wait.""",
+        actions=(
+            "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
+            "Kill and restart the process if it does not recover",
+        ),
+    ),
+    "killed": FaultKind(
+        one="Crashed process on {nodes}",
+        many="Crashed processes on {nodes}",
+        command=f"crash {{list}} for {_FOR}",
+        shows="a crashed process is listed as down",
+        lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
+failures that it can tolerate. Alert on every node that is down.""",
+        actions=(
+            "Find out why the process crashed and was not restarted",
+            "Run the process under a supervisor that restarts it",
+        ),
+    ),
+    "hung": FaultKind(
+        one="Stalled disk on {nodes}",
+        many="Stalled disks on {nodes}",
+        command=f"disk {{list}} hang for {_FOR}",
+        shows="a node with a stalled disk still sends heartbeats and is not suspected, but its replication lag grows",
+        lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
+with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
+write.""",
+        actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
+    ),
+    "apart": FaultKind(
+        one="Network partition isolating {nodes}",
+        many="Network partition separating {nodes} from {others}",
+        command=f"cut {{list}} | {{rest}} for {_FOR}",
+        shows="a partitioned node keeps running and logging, and each side of the partition suspects the other",
+        lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides
+which side continues: only a majority of all voters can commit.""",
+        actions=(
+            "Repair the network",
+            "Spread the voters across failure domains so that a majority survives any single partition",
+        ),
+        counts=(1, 2),
+    ),
+    "far": FaultKind(
+        one="High latency on all links of the leader, {nodes}",
+        many="",
+        command=f"slow {{list}} 30ms for {_FOR}",
+        steps=5,  # a sudden delay would trigger an election, which removes the symptom
+        shows="a leader with slow links raises client latency, and its peer RTT is high",
+        lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet
+every write waits for it. Transfer leadership to a healthy node.""",
+        actions=("First transfer leadership to another node", "Then repair the links"),
+        counts=(1,),
+    ),
+}
+
+
+class LabFault(msgspec.Struct, frozen=True):
+    """A fault on specific nodes. `kind` is a key of `KINDS`."""
+
+    kind: str
+    nodes: tuple[NodeId, ...]
+
+    @property
+    def id(self) -> str:
+        """Return the stable id of this answer, such as `killed_n1_n2_n3`."""
+        return "_".join((self.kind, *self.nodes))
+
+    @property
+    def choice(self) -> Choice:
+        return Choice(self.id, self.description, former_wordings(self.kind, self.nodes, self._others))
+
+    @property
+    def description(self) -> str:
+        kind = KINDS[self.kind]
+        return (kind.one if len(self.nodes) == 1 else kind.many).format(
+            nodes=join_nodes(self.nodes), others=join_nodes(self._others)
+        )
+
+    @property
+    def command(self) -> str:
+        """The lab command that injects the fault."""
+        return KINDS[self.kind].command.format(list=",".join(self.nodes), rest=",".join(self._others))
+
+    @property
+    def steps(self) -> int:
+        return KINDS[self.kind].steps
+
+    @property
+    def _others(self) -> tuple[NodeId, ...]:
+        return tuple(node for node in NODES if node not in self.nodes)
+
+
+def all_faults() -> Iterator[LabFault]:
+    """Yield every fault that a drill can have."""
+    for name, kind in KINDS.items():
+        for count in kind.counts:
+            yield from (LabFault(name, nodes) for nodes in combinations(NODES, count))
+
+
+def pick_fault(seed: int) -> LabFault:
+    """Pick a fault from the seed. The kind is sampled before the nodes, so that all kinds are equally likely."""
+    rng = random.Random(f"{seed}/{LAB}")
+    kind = rng.choice(list(KINDS))
+    count = rng.choice(KINDS[kind].counts)
+    return rng.choice([fault for fault in all_faults() if fault.kind == kind and len(fault.nodes) == count])
+
+
+def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
+    """Plan a lab drill. `batches` limits the number of batches; 0 uses the level's default."""
+    fault = pick_fault(seed)
+    rules = LEVELS[level]
+    rng = random.Random(f"{seed}/{LAB}/{level}")
+    quiet = rng.randint(2, 3)
+    count = max(batches or rules.batches, quiet + 1)
+    choices = [fault.choice, *_wrong_choices(fault, rng)[: rules.answers - 2], FALSE_ALARM]
+    rng.shuffle(choices)
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
+    return Plan(
+        LAB,
+        seed,
+        level,
+        batch_list,
+        tuple(choice.text for choice in choices),
+        fault.description,
+        (),
+        tuple(choices),
+        fault.id,
+    )
+
+
+def _wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
+    """Return wrong answers, alternating between another fault on the same nodes and the same fault elsewhere."""
+    here = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
+    places = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
+    there = [LabFault(fault.kind, nodes).choice for nodes in places]
+    rng.shuffle(here)
+    rng.shuffle(there)
+    return [answer for pair in zip_longest(here, there) for answer in pair if answer is not None]
+
+
+def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
+    """Return the faults that could be offered as answers for `nodes`, including ones that are never injected."""
+    return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.many]
+
+
+def build_spec(seed: int) -> IncidentSpec:
+    """Build an incident spec for the seed's fault, so that scoring and the debrief treat it like any incident."""
+    fault = pick_fault(seed)
+    kind = KINDS[fault.kind]
+    return IncidentSpec(
+        scenario=ScenarioInfo(LAB, 0, fault.description, "Lab cluster", "agreement", 600.0, ""),
+        seed=SeedRow(
+            "", "", "A five-node cluster stores writes from four clients with low latency", "", "", (), (), ()
+        ),
+        proc=tuple(Proc(node, "cluster.node") for node in NODES),
+        toggle=_operator_settings(),
+        verdict=VerdictRule("a second during which an alert was firing", 1),
+        drill=Drill(
+            alerts=(),
+            diagnosis=tuple(_diagnoses(fault)),
+            right_actions=kind.actions,
+            telltale=kind.shows,
+            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {join_nodes(fault.nodes)}."),
+            shown_by=tuple(f"trace/{node}" for node in fault.nodes),
+            lesson=kind.lesson,
+            reference="",
+            par_detect_s=20.0,
+            par_recover_s=25.0,
+        ).completed(),
+    )
+
+
+def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
+    """Yield every possible answer; the wrong ones with the symptoms that they would have caused."""
+    for count in range(1, len(NODES) // 2 + 2):
+        for nodes in combinations(NODES, count):
+            for one in _plausible_faults(nodes):
+                why_not = "" if one == fault else KINDS[one.kind].shows
+                yield Diagnosis(
+                    id=one.id, text=one.description, right=one == fault, why_not=why_not, formerly=one.choice.formerly
+                )
+
+
+def _operator_settings() -> tuple[SettingSpec, ...]:
+    """Return the operator's actions as settings. Each is a one-off operation, and its value stays "no"."""
+    return (
+        _operator_setting(
+            "repair", ("yes",), "send a crew to repair the fault you diagnosed; no effect if the diagnosis is wrong"
+        ),
+        _operator_setting("transfer", NODES, "transfer leadership to this node"),
+        _operator_setting("replace", NODES, "replace this voter with a new node"),
+    )
+
+
+def _operator_setting(name: str, values: tuple[str, ...], help: str) -> SettingSpec:
+    return SettingSpec(name, (NO, *values), NO, NO, help, hot=True)

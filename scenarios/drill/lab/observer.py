@@ -1,0 +1,140 @@
+"""Converts cluster telemetry into what the trainee can observe: log lines, processes and metrics.
+
+Invariant: injected faults are hidden, and so is what only the supervisor knows, such as whether a suspicion is correct.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from statistics import median
+from typing import Final
+
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.view import ClusterView, LogLine
+from scenarios.drill.lab.alerts import entries_behind, recent_states
+from scenarios.drill.observations import BatchObservation, ObservedLine, ObservedProcess
+
+CLIENTS = "clients"
+# Log line kind -> its wording in a node's own log. Other kinds are hidden.
+_VERBS: Final = {
+    "LEADER": "became leader",
+    "ELECT": "election",
+    "RESIGN": "stepped down",
+    "VOTE": "vote",
+    "SUSPECT": "peer suspected",
+    "CLEAR": "peer recovered",
+    "GAP": "pause detected",
+    "STALL": "disk stall",
+    "DOWN": "exited",
+    "UP": "started",
+    "READY": "ready",
+    "WARN": "warning",
+    "TRUNC": "log truncated",
+    "SNAP": "snapshot",
+}
+_P99_METRIC = f"{CLIENTS} p99 latency ms"
+_US_NS = 1_000
+_STATUS_EVERY_S = 5
+
+
+class LabObserver:
+    """Collects the observations of one batch. Call `begin` when a batch starts and `update` for each new view."""
+
+    def __init__(self) -> None:
+        self._began_us: Micros = 0
+        self._log_total = self._sent_before = self._succeeded_before = 0
+        self._sampled_us: Micros = 0
+        self._lines: list[ObservedLine] = []
+        self._counts = Counter[str]()
+        self._silent_us: dict[NodeId, Micros] = {}
+        self._samples: dict[str, list[int]] = {}  # one sample per second
+        self._paused: set[NodeId] = set()
+        self._view = ClusterView()
+
+    def begin(self, view: ClusterView) -> None:
+        """Start a new batch and discard the previous one's observations."""
+        self._began_us = self._sampled_us = view.now_us
+        self._log_total = view.log_total
+        self._sent_before, self._succeeded_before = (view.ops.invoked, view.ops.ok) if view.ops is not None else (0, 0)
+        self._lines = []
+        self._counts = Counter()
+        self._silent_us = {}
+        self._samples = {}
+        self._paused = {name for name, node in view.nodes.items() if node.process == "paused"}
+        self._view = view
+
+    def update(self, view: ClusterView) -> None:
+        self._view = view
+        new_lines = (
+            view.log[len(view.log) - (view.log_total - self._log_total) :] if view.log_total > self._log_total else ()
+        )
+        for line in new_lines:
+            self._add_log_line(line)
+        self._log_total = view.log_total
+        for name, node in view.nodes.items():
+            if node.state is not None:
+                self._silent_us[name] = max(
+                    self._silent_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us)
+                )
+        if view.now_us - self._sampled_us >= SECOND:
+            self._sampled_us = view.now_us
+            self._measure(view)
+
+    def write(self, process: str, text: str, at_us: Micros) -> None:
+        """Add a log line from a source other than a node, such as the repair crew."""
+        self._lines.append(ObservedLine(at_us * _US_NS, f"trace/{process}", text))
+
+    def _add_log_line(self, line: LogLine) -> None:
+        resumed = line.kind == "UP" and line.node in self._paused
+        if line.kind == "PAUSE":
+            self._paused.add(line.node)
+        elif line.kind in ("START", "UP", "DOWN"):
+            self._paused.discard(line.node)
+        verb = _VERBS.get(line.kind)
+        if verb is None or not line.node or resumed:
+            return
+        # The text of a process change names the fault that caused it, which would give the answer away.
+        text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
+        self._lines.append(ObservedLine(line.at_us * _US_NS, f"trace/{line.node}", f"{verb}: {text}"))
+        self._counts[f"{line.node} {verb}"] += 1
+
+    def _measure(self, view: ClusterView) -> None:
+        """Sample the metrics, and log each node's Raft status every few samples."""
+        metrics = {f"{node} replication lag": count for node, count in entries_behind(view).items()}
+        for state in recent_states(view):
+            disk_us = max(state.disk_busy_us, state.fsync_us)
+            trip_us = sorted(us for _, us in state.rtt)[len(state.rtt) // 2] if state.rtt else 0
+            metrics |= {f"{state.node} disk latency ms": disk_us // MS, f"{state.node} peer RTT ms": trip_us // MS}
+        if view.ops is not None:
+            metrics[_P99_METRIC] = view.ops.p99_us // MS
+        for name, value in metrics.items():
+            process, _, what = name.partition(" ")
+            self._lines.append(ObservedLine(view.now_us * _US_NS, f"trace/{process}", f"{what}={value}", steady=True))
+            self._samples.setdefault(name, []).append(value)
+        if len(self._samples.get(_P99_METRIC, ())) % _STATUS_EVERY_S == 1:
+            self._lines += [
+                ObservedLine(state.at_us * _US_NS, f"trace/{state.node}", _format_status(state))
+                for state in recent_states(view)
+            ]
+
+    def snapshot(self) -> BatchObservation:
+        """Summarize the batch so far."""
+        view = self._view
+        counts = self._counts | {name: round(median(values)) for name, values in self._samples.items()}
+        if view.ops is not None:
+            counts[f"{CLIENTS} requests sent"] = view.ops.invoked - self._sent_before
+            counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
+        processes = tuple(
+            ObservedProcess(name, node.process != "down", node.pid, 1, self._silent_us.get(name, 0) / SECOND)
+            for name, node in view.nodes.items()
+        )
+        files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))
+        lines = tuple(sorted(self._lines, key=lambda line: line.at_ns))
+        began_ns = self._began_us * _US_NS
+        return BatchObservation(began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns)
+
+
+def _format_status(state: NodeState) -> str:
+    role = f"follower leader={state.leader}" if state.leader and state.leader != state.node else state.role
+    return f"{role} term={state.term} last={state.last_index} commit={state.commit}"

@@ -1,0 +1,148 @@
+"""Converts the records of an incident run into what the trainee can observe, during the run and afterwards.
+
+Invariant: link proxies, failpoints and other traces of fault injection are hidden.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from itertools import pairwise
+from pathlib import Path
+from typing import Any
+
+from scenarios.card.model import IncidentSpec
+from scenarios.card.view import KINDS, field, format_value
+from scenarios.drill.actions import visible_processes
+from scenarios.drill.observations import NS, BatchObservation, ObservedLine, ObservedProcess
+from scenarios.verdict.metrics import SourceRecord, read_record
+from scenarios.watch.messages import RecordLines
+from scenarios.watch.tail import Tail
+
+_BOOKKEEPING_FIELDS = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
+# Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
+_UP = {"started": True, "continued": True, "stopped": True, "exited": False}
+# Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
+_EVENT_NAMES = {
+    "invoke": "request sent",
+    "ok": "request ok",
+    "fail": "rejected",
+    "info": "no response",
+    "comp.ignored": "compensation ignored",
+    "coord.leads": "became leader",
+    "inv.delivered": "event delivered",
+    "outbox.passed_on": "outbox published",
+    "sched.leading": "became leader",
+    "sched.not_extended": "lease not renewed",
+    "sched.resigned": "stepped down",
+    "shop.all_placed": "all orders placed",
+    "shop.gave_up": "gave up",
+    "text.heard": "edit received",
+    "text.too_late": "input ignored",
+    "toggle.set": "setting changed",
+    "watchdog.too_late": "renewal too late",
+    "worker.gave_up": "gave up",
+    "worker.holds_all": "worker has locks",
+}
+_PERIODIC_EVENTS = frozenset({"raft.state"})
+# Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
+_INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
+VALUE_MAX = 240  # characters per field
+_SUMS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
+
+
+class RunObserver:
+    """Accumulates the record lines of one run and summarizes them as a `BatchObservation`."""
+
+    def __init__(self, card: IncidentSpec) -> None:
+        self._known = frozenset(visible_processes(card))
+        self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in card.fault)
+        self._opened_ns = self._began_ns = self._ended_ns = 0
+        self._lines: list[ObservedLine] = []
+        self._counts = Counter[str]()
+        self._process_events: list[dict[str, Any]] = []
+        self._times_written: dict[str, list[int]] = {}
+
+    def add_records(self, records: RecordLines) -> None:
+        folder, _, name = records.file.removesuffix(".jsonl").partition("/")
+        if records.file == "phases.jsonl":
+            for line in filter(None, records.lines):
+                self._phase(str(line.get("phase", "")), int(line.get("mono_ns", 0)))
+        elif records.file == "supervisor.jsonl":
+            self._process_events += [line for line in records.lines if line.get("process") in self._known]
+        elif folder in KINDS and name in self._known:
+            for record in (read_record(folder, name, line) for line in records.lines if line):
+                if record.kind not in self._failpoints | _INJECTION_EVENTS:
+                    self._add_record(record)
+
+    def _phase(self, phase: str, at_ns: int) -> None:
+        self._opened_ns = self._opened_ns or at_ns
+        if phase == "running":
+            self._began_ns = self._began_ns or at_ns
+        elif phase == "ending":
+            self._ended_ns = at_ns
+
+    def _add_record(self, record: SourceRecord) -> None:
+        verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
+        steady = record.kind in _PERIODIC_EVENTS
+        text = f"{verb} {_format_fields(record.line)}".strip()
+        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
+        if not steady:
+            self._counts[f"{record.process} {verb}"] += 1
+        for name in _SUMS:
+            if isinstance(many := field(record.line, name), int) and record.kind == "ok":
+                self._counts[f"{record.process} {name}"] += many
+        self._times_written.setdefault(record.process, []).append(record.at_ns)
+
+    def snapshot(self, now_ns: int = 0) -> BatchObservation:
+        """Summarize the records so far. For a run in progress, `now_ns` is the end of the last log gap."""
+        until_ns = self._ended_ns or now_ns
+        self._lines.sort(key=lambda line: line.at_ns)
+        written = {line.file for line in self._lines}
+        files = tuple(sorted(written, key=lambda file: (list(KINDS).index(file.partition("/")[0]), file)))
+        processes = tuple(self._processes(until_ns))
+        opened_ns = self._opened_ns or next((line.at_ns for line in self._lines), 0)
+        counts = dict(sorted(self._counts.items()))
+        return BatchObservation(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, opened_ns)
+
+    def _processes(self, until_ns: int) -> Iterator[ObservedProcess]:
+        starts = Counter(line["process"] for line in self._process_events if line["event"] == "started")
+        states: dict[str, tuple[bool, int]] = {}
+        for line in self._process_events:
+            if line["event"] in _UP and (not until_ns or line["mono_ns"] <= until_ns):
+                _, known = states.get(line["process"], (False, 0))
+                states[line["process"]] = _UP[line["event"]], line.get("pid") or known
+        for name, (up, pid) in states.items():
+            times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
+            longest_ns = max((after - before for before, after in pairwise(times)), default=0)
+            has_log = name in self._times_written and self._began_ns > 0
+            yield ObservedProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
+
+
+def observe_run(run_dir: Path, card: IncidentSpec) -> BatchObservation:
+    """Read the records of a finished run and return what the trainee can observe."""
+    observer = RunObserver(card)
+    tail = Tail(run_dir)
+    while news := tail.read_new():
+        for records in news:
+            observer.add_records(records)
+    return observer.snapshot()
+
+
+def _format_fields(line: dict[str, Any]) -> str:
+    """Format a record's payload as `name=value` pairs, without bookkeeping fields, timestamps and nested objects."""
+    payload = line.get("value") if isinstance(line.get("value"), dict) else {}
+    assert isinstance(payload, dict)
+    shown = {
+        name: value
+        for name, value in {**line, **payload}.items()
+        if name not in _BOOKKEEPING_FIELDS and not name.endswith("_ns")
+    }
+    fields = {name: value for name, value in shown.items() if not isinstance(value, dict)}
+    return re.sub(r"\s+", " ", " ".join(f"{name}={_truncate(format_value(value))}" for name, value in fields.items()))
+
+
+def _truncate(value: str) -> str:
+    """Truncate a value with an ellipsis. The limit is generous because texts often differ only near their end."""
+    return value if len(value) <= VALUE_MAX else f"{value[: VALUE_MAX - 1]}…"

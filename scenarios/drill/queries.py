@@ -1,0 +1,107 @@
+"""The read-only commands of the text console (`ps`, `log`, `find`, `settings` and so on), with plain-text output."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from cluster.commands.words import did_you_mean
+from cluster.core.errors import UsageError
+from scenarios.card.model import IncidentSpec
+from scenarios.drill.actions import stored_verb
+from scenarios.drill.observations import BatchObservation, Change, ObservedProcess
+from scenarios.drill.plan import Plan
+from scenarios.drill.scoring import HINT_COST
+
+LINES_MAX = 20
+HELP = f"""\
+Investigate (ps, log, find and pin use the last completed batch):
+  status                  show the last batch and the page status
+  ps                      list the processes and the longest gap in each log
+  log PROCESS [TEXT]      show the log of a process
+  find TEXT               search all logs, for example for an order ID
+  changes                 list changes made by you or by a release
+  settings                list the service settings and their values
+  causes                  list the possible root causes
+Respond:
+  ack                     acknowledge the page
+  pin [FILE]              pin a log file as evidence, or list the files
+  diagnose CAUSE          choose the root cause by letter, ID or phrase
+  mitigate SETTING VALUE  change a setting
+  restart PROCESS         restart a process in the running batch
+  note TEXT               write the summary for the post-mortem
+  hint                    show the next hint (costs {HINT_COST} points)
+  resolve                 resolve the incident after two clean batches
+  quit                    leave without a score"""
+# Without an argument, these actions list their choices.
+_LISTINGS = {"set": "settings", "diagnose": "answers"}
+
+
+def split_command(text: str) -> tuple[str, str]:
+    """Split an interactive line into its verb, with aliases resolved, and its argument."""
+    word, _, rest = text.strip().partition(" ")
+    verb = stored_verb(word)
+    return (verb, rest.strip()) if rest else (_LISTINGS.get(verb, verb), "")
+
+
+def run_query(
+    text: str,
+    card: IncidentSpec,
+    plan: Plan,
+    toggles: Mapping[str, str],
+    batch: BatchObservation | None,
+    changes: Sequence[Change] = (),
+) -> list[str] | None:
+    """Return the output of a read-only command, or None if the line is not one. Raise `UsageError` if it fails."""
+    verb, rest = split_command(text)
+    match verb:
+        case "help" | "?":
+            return HELP.splitlines()
+        case "settings":
+            return [
+                f"  {toggle.name}={toggles[toggle.name]}  ({', '.join(toggle.values)})  {toggle.help}"
+                for toggle in card.toggle
+                if not toggle.staged
+            ]
+        case "changes":
+            return [f"  {one.at_s:6.0f} s  {one.who}  {one.text}" for one in changes] or ["  no changes"]
+        case "answers":
+            return [f"  {letter}  {answer}" for letter, answer in zip("ABCDEFGH", plan.answers, strict=False)]
+        case "pin" if rest:
+            return None
+        case "ps" | "log" | "find" | "pin" if batch is None:
+            raise UsageError("no batch has completed yet")
+        case "ps" if batch is not None:
+            return list(_format_processes(batch.processes))
+        case "pin" if batch is not None:
+            return [f"  {' '.join(batch.files)}"]
+        case "log" if batch is not None:
+            name, _, wanted = rest.partition(" ")
+            return _format_matches(batch, wanted, require_log(name, batch))
+        case "find" if batch is not None:
+            return _format_matches(batch, rest)
+    return None
+
+
+def require_log(name: str, batch: BatchObservation) -> str:
+    """Return `name` if that process has a log. Otherwise raise `UsageError`, listing the processes that do."""
+    known = {process.name for process in batch.processes} | {file.partition("/")[2] for file in batch.files}
+    if name not in known:
+        raise UsageError(f"no log for {name!r}{did_you_mean(name, known)}; choose from {', '.join(sorted(known))}")
+    return name
+
+
+def _format_matches(batch: BatchObservation, wanted: str, process: str = "") -> list[str]:
+    """Format the last `LINES_MAX` log lines that contain `wanted`."""
+    found = batch.matching(wanted, process)
+    more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
+    if not found:
+        silent = not batch.matching(process=process)
+        return [f"  {process} logged nothing in this batch" if silent else f"  no lines match {wanted!r}"]
+    return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
+
+
+def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
+    for seen in processes:
+        silence = "no log" if seen.silence_s is None else f"longest log gap {seen.silence_s:.1f} s"
+        again = f", started {seen.starts} times" if seen.starts > 1 else ""
+        yield f"  {seen.name:<10} {'up' if seen.up else 'down':<5} pid {seen.pid:<8} {silence}{again}"

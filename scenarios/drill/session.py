@@ -1,0 +1,277 @@
+"""A drill session: schedules the batches of a drill and is the interface that user interfaces work with.
+
+The session delegates to three collaborators: a `Driver` runs the service, a `Console` performs the trainee's actions
+and a `Journal` records what happened. `factory.create_session` assembles them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from scenarios.drill.actions import DrillAction
+from scenarios.drill.changes import list_changes
+from scenarios.drill.console import COMPARISON, Console
+from scenarios.drill.driver import Answer as Answer
+from scenarios.drill.driver import Driver
+from scenarios.drill.history import ClaimedCheckpoint, ResumeState
+from scenarios.drill.journal import Journal, Listener
+from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.plan import LEVELS, Batch, Plan
+from scenarios.drill.scoring import ActionRecord, BatchResult, DrillLog, Remark
+from scenarios.records.outcome import AlertFired
+
+LOAD_SAMPLE_INTERVAL_S = 1.5  # how often the host's load is sampled during a batch
+
+
+class DrillSession:
+    """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
+
+    Attributes:
+        interactive: A trainee is present, so only `resolve` ends the drill early. Otherwise it also ends once the
+            service has recovered and the script has finished.
+        required_scale: Returns the time scale that the host needs at its current load. May block briefly.
+        measuring: The trainee has finished, and the unmitigated comparison batch has started.
+    """
+
+    def __init__(
+        self,
+        plan: Plan,
+        script: tuple[DrillAction, ...],
+        scale: float,
+        journal: Journal,
+        driver: Driver,
+        console: Console,
+    ) -> None:
+        self._plan = plan
+        self._script = script
+        self._scale = scale
+        self._journal = journal
+        self._driver = driver
+        self._console = console
+        self._released = asyncio.Event()  # cleared while an instructor holds the next batch
+        self._released.set()
+        self.interactive = False
+        self.required_scale: Callable[[], float] = lambda: 1.0
+        self.measuring = False
+
+    # ---- running the drill
+
+    async def run(self) -> DrillLog:
+        """Run the drill to its end and return its log."""
+        async with self._driver.start():
+            async with asyncio.TaskGroup() as tasks:
+                script_task = tasks.create_task(self._run_script())
+                try:
+                    await self._run_batches(script_task)
+                finally:
+                    script_task.cancel()
+            if self._driver.needs_comparison:
+                self.measuring = True
+                self._journal.announce(f"drill finished; {COMPARISON}")
+            return self.log(await self._driver.unmitigated_violations())
+
+    def resume(self, before: ClaimedCheckpoint) -> None:
+        """Restore an interrupted drill. The batch that was running at the interruption will run again."""
+        observations = [self._driver.load_observation(batch) for batch in before.log.batches]
+        self._journal.restore(before.log, self._plan, observations)
+        self._console.resume()
+        self._driver.resume(before)
+
+    def resume_state(self) -> ResumeState | None:
+        """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
+        return self._driver.resume_state() if self.interactive else None
+
+    def log(self, untouched: int | None = None) -> DrillLog:
+        """Return the log so far. `untouched` is the unmitigated violation count; it defaults to the worst batch's."""
+        journal = self._journal
+        if untouched is None:
+            untouched = max((batch.violations for batch in journal.affected), default=0)
+        return DrillLog(
+            self._plan,
+            tuple(journal.batches),
+            tuple(journal.actions),
+            tuple(journal.alerts),
+            untouched,
+            LEVELS[self._plan.level].pars * self._scale,
+            tuple(journal.remarks),
+        )
+
+    async def _run_script(self) -> None:
+        """Perform the scripted actions that are timed from the first page."""
+        await self._journal.paged.wait()
+        paged_s = time.monotonic()
+        for action in self._script:
+            if not action.batch:
+                await asyncio.sleep(max(0.0, paged_s + action.at_s * self._scale - time.monotonic()))
+                self._console.perform_scripted(action)
+
+    async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
+        interval_s = LEVELS[self._plan.level].beat_s * self._scale
+        completed = self.batches[-1].number if self.batches else 0
+        for batch in self._plan.batches[completed:]:
+            began_s = time.monotonic()
+            for action in self._script:
+                if action.batch == batch.number:
+                    self._console.perform_scripted(action)
+            await self._released.wait()
+            if self._is_finished(script_task):
+                return
+            await self._run_batch(batch)
+            if self._is_finished(script_task) or batch is self._plan.batches[-1]:
+                return
+            await self._wait_for_next_batch(began_s + interval_s)
+
+    def _is_finished(self, script_task: asyncio.Task[None]) -> bool:
+        return self._console.resolved or (self._journal.recovered and script_task.done() and not self.interactive)
+
+    async def _wait_for_next_batch(self, until_s: float) -> None:
+        """Sleep until the next batch is due or the trainee resolves the incident."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._console.resolved_while_idle.wait(), max(0.0, until_s - time.monotonic()))
+
+    async def _run_batch(self, batch: Batch) -> None:
+        """Run a batch, and retry it once if it has no valid result and the incident is still open."""
+        self._journal.current = batch
+        for _ in range(2):
+            self._journal.running = True
+            result = await self._run_sampling_load(batch)
+            self._journal.add_batch(result, self._driver.observe())
+            if not result.invalid or self._console.resolved:
+                return
+
+    async def _run_sampling_load(self, batch: Batch) -> BatchResult:
+        """Run a batch, and mark it `busy` if the host was overloaded in more than half of the load samples."""
+        samples: list[float] = []
+
+        async def sample() -> None:
+            while True:
+                await asyncio.sleep(LOAD_SAMPLE_INTERVAL_S)
+                samples.append(await asyncio.to_thread(self.required_scale))
+
+        async with asyncio.TaskGroup() as tasks:
+            sampler = tasks.create_task(sample())
+            try:
+                result = await self._driver.run_batch(batch)
+            finally:
+                sampler.cancel()
+        overloaded = sum(scale > max(1.0, self._scale) for scale in samples)
+        return replace(result, busy=2 * overloaded > len(samples))
+
+    # ---- commands of the trainee and the instructor
+
+    def perform(self, deed: DrillAction) -> str:
+        """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
+        return self._console.perform(deed)
+
+    def add_remark(self, kind: str, text: str) -> None:
+        """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
+        self._journal.add_remark(kind, text)
+
+    def inject(self, line: str, answer: Answer) -> str:
+        """Inject an instructor's fault command and describe when it will run. The result goes to `answer`."""
+        return self._driver.inject(line, answer)
+
+    def set_hold(self, until_told: bool) -> None:
+        """Hold the next batch (True) or release it (False)."""
+        if until_told:
+            self._released.clear()
+        else:
+            self._released.set()
+
+    # ---- state for display
+
+    @property
+    def listeners(self) -> list[Listener]:
+        """The callbacks that receive each announcement. Callers may add and remove entries."""
+        return self._journal.listeners
+
+    @property
+    def batches(self) -> list[BatchResult]:
+        return self._journal.batches
+
+    @property
+    def actions(self) -> list[ActionRecord]:
+        return self._journal.actions
+
+    @property
+    def alerts(self) -> list[AlertFired]:
+        return self._journal.alerts
+
+    @property
+    def remarks(self) -> list[Remark]:
+        return self._journal.remarks
+
+    @property
+    def current_batch(self) -> Batch | None:
+        """The batch that is running, or the last one that ran."""
+        return self._journal.current
+
+    @property
+    def batch_began_s(self) -> float:
+        """When the latest batch started, on the monotonic clock."""
+        return self._journal.batch_began_s
+
+    @property
+    def observations(self) -> list[BatchObservation]:
+        """What the trainee can see of each completed batch. Only the last one has its log lines."""
+        return self._journal.observations
+
+    @property
+    def live_observation(self) -> BatchObservation | None:
+        """What the trainee can see of the running batch so far; None between batches."""
+        if not self._journal.running:
+            return None
+        return replace(self._driver.observe(live=True), opened_s=self._journal.batch_offset_s)
+
+    def load_observation(self, batch: BatchResult) -> BatchObservation:
+        """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
+        return self._driver.load_observation(batch)
+
+    @property
+    def log_files(self) -> tuple[str, ...]:
+        """The log files that can be pinned."""
+        return self._console.log_files
+
+    @property
+    def progress(self) -> str:
+        """A one-line summary of the last completed batch and whether another is running."""
+        return self._journal.progress
+
+    @property
+    def status(self) -> str:
+        """The output of the `status` command."""
+        return self._console.status
+
+    @property
+    def settings(self) -> dict[str, str]:
+        """The service settings, including changes that apply from the next batch."""
+        return self._driver.settings
+
+    @property
+    def changes(self) -> tuple[Change, ...]:
+        """The changes made so far by the trainee and by releases."""
+        journal = self._journal
+        running = None
+        if journal.running and journal.batch_began_s:
+            running = round(journal.batch_offset_s, 3), self._driver.settings
+        return list_changes(journal.batches, journal.actions, running)
+
+    @property
+    def held(self) -> bool:
+        """Whether an instructor is holding the next batch."""
+        return not self._released.is_set()
+
+    @property
+    def resolve_requested(self) -> bool:
+        """Whether the trainee's last `resolve` came after a clean batch."""
+        return self._console.resolve_requested
+
+    @property
+    def needs_comparison(self) -> bool:
+        """Whether an extra, unmitigated batch will run at the end."""
+        return self._driver.needs_comparison

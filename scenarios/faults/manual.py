@@ -1,0 +1,148 @@
+"""Executes the user's commands during an incident run, as fault steps that are handled like the spec's own.
+
+Invariants:
+- A fault is logged only when the kernel, a link injector or the process confirms it.
+- Every manual fault is marked as manual, so the run cannot be mistaken for an unmodified one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container
+
+from cluster.commands.model import Arm, Command, Crash, Heal, Pause, Restart, Resume, SetToggle, Thaw, Type
+from cluster.core.errors import UsageError
+from scenarios import process_messages as control
+from scenarios.card.faults import Fault, Verb
+from scenarios.faults.manual_links import ManualLinkFaults
+from scenarios.faults.timeline import Timeline
+from scenarios.lines import now_ns
+from scenarios.records import HAND
+
+VERBS = (
+    "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "
+    "heal and set"
+)
+_STATE_WORDS = {"up": "is running", "paused": "is paused", "gone": "is down"}
+
+
+class ManualFaults:
+    """Dispatches manual commands to the process, link and clock fault handlers.
+
+    `own` names the spec's application processes, whose clocks can be skewed. `order(process, message)` sends a control
+    message, and `turn(setting, value)` changes a live setting.
+    """
+
+    def __init__(
+        self,
+        timeline: Timeline,
+        links: ManualLinkFaults,
+        own: Container[str],
+        order: Callable[[str, control.RunnerMessage], None],
+        turn: Callable[[str, str], None],
+    ) -> None:
+        self._timeline = timeline
+        self._processes = timeline.processes
+        self._links = links
+        self._app_processes = own
+        self._send = order
+        self._change_setting = turn
+
+    def execute(self, command: Command) -> str:
+        """Execute a command and describe it. Raise `UsageError` if an incident run does not support it now."""
+        match command:
+            case Pause(targets=targets, for_us=for_us):
+                return self._begin("pause", targets, ("up",), for_us)
+            case Crash(targets=targets, for_us=for_us):
+                return self._begin("kill", targets, ("up", "paused"), for_us)
+            case Restart(targets=targets):
+                return self._begin("restart", targets, ("gone",))
+            case Resume(targets=targets):
+                return self._resume(targets)
+            case Thaw():
+                return self._resume(
+                    tuple(name for name, state in sorted(self._processes.states.items()) if state == "paused")
+                )
+            case Heal():
+                return self._heal(command)
+            case Arm():
+                return self._arm(command)
+            case SetToggle(toggle=toggle, value=value):
+                self._change_setting(toggle, value)
+                self._timeline.log.log_manual_action("set", f"{toggle}={value}", now_ns() // 1_000)
+                return f"{toggle} set to {value}"
+            case Type(editor=editor, text=text):
+                self._require_state(editor, ("up",))
+                self._send(editor, control.Type(text))
+                self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
+                return f"{editor} types {text}"
+        result = self._links.execute(command)
+        if not result:
+            result = self._timeline.clocks.execute(
+                command, self._timeline.create_manual_step, self._skewable_processes()
+            )
+        if result:
+            return result
+        raise UsageError(f"{type(command).__name__.lower()} is not available in an incident run; use {VERBS}")
+
+    def _skewable_processes(self) -> set[str]:
+        return {
+            name for name, state in self._processes.states.items() if state != "gone" and name in self._app_processes
+        }
+
+    def _require_state(self, name: str, states: tuple[str, ...]) -> None:
+        state = self._processes.states.get(name, "")
+        if state not in states:
+            raise UsageError(f"{name} {_STATE_WORDS.get(state, 'has not started')}")
+
+    def _begin(self, do: Verb, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
+        for name in targets:
+            self._require_state(name, states)
+        for name in targets:
+            step = self._timeline.create_manual_step(
+                Fault(do=do, target=name, on=HAND), ms=for_us / 1_000 if for_us else None
+            )
+            self._processes.begin(step, (name,))
+        return f"{do} {' '.join(targets)}"
+
+    def record_external_stop(self, name: str, at_us: int) -> None:
+        """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
+        self._processes.begin(
+            self._timeline.create_manual_step(Fault(do="pause", target=name, on=HAND)), (name,), by_itself=True
+        )
+        self._processes.stopped(name, at_us)
+
+    def _resume(self, targets: tuple[str, ...]) -> str:
+        """End the pauses of these processes. Unlike `heal`, this leaves link and clock faults active."""
+        if not targets:
+            raise UsageError("nothing to resume: no process is paused")
+        for name in targets:
+            self._require_state(name, ("paused",))
+        for name in targets:
+            self._processes.heal(name)
+        return f"resume {' '.join(targets)}"
+
+    def _heal(self, command: Heal) -> str:
+        """End the manual link and clock faults of the targets, and resume any paused targets."""
+        if command.ids:
+            raise UsageError("faults in an incident run have no IDs: use heal all, or heal PROCESS")
+        done = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
+        states = sorted(self._processes.states.items())
+        paused = [
+            name for name, state in states if state == "paused" and (not command.targets or name in command.targets)
+        ]
+        for name in paused:
+            self._processes.heal(name)
+        if paused:
+            done.append(f"heal {' '.join(paused)}")
+        if not any(done):
+            raise UsageError("nothing to heal: no process is paused and no manual fault is active")
+        return "; ".join(filter(None, done))
+
+    def _arm(self, command: Arm) -> str:
+        name = command.process
+        if self._processes.states.get(name, "gone") == "gone":
+            raise UsageError(f"cannot arm a failpoint: {name} is not running")
+        do: Verb = "kill" if command.action == "crash" else command.action  # type: ignore[assignment]
+        ms = command.for_us / 1_000 if command.for_us else None
+        self._send(name, self._timeline.arm_manually(command.failpoint, name, do, ms))
+        return f"armed: {command.predicted_effect()}"

@@ -1,0 +1,315 @@
+"""Computes, stores and verifies the verdict of a run, and finds earlier runs by their verdicts.
+
+The first matching case applies:
+- ERROR: the run failed or its records are damaged.
+- VACUOUS: the run did not exercise the failure.
+- FAIL: there are more violations than the spec allows.
+- VACUOUS: there is no evidence that the fix acted, or some work did not finish.
+- PASS.
+
+Invariants:
+- The verdict comes from the files alone, reread from the start. The runner adds only what no file shows, such as its
+  own failure.
+- `verdict.json` holds the SHA-256 of every record file. This detects truncation, which a hash chain cannot.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from bisect import bisect
+from collections import Counter
+from pathlib import Path
+
+import msgspec
+
+from cluster.core.errors import NewerFormat, UsageError
+from cluster.text.input_files import read_file, read_json
+from cluster.text.input_limits import RUN_FILE_BYTES_MAX
+from scenarios.catalog import Incident, load
+from scenarios.lines import write_atomically
+from scenarios.records import Judgement, Records, RecordsBroken
+from scenarios.records.coverage_labels import by_key
+from scenarios.records.outcome import EVIDENCE_MAX, AlertFired, Outcome, Status, UnexpectedExit, Violations
+from scenarios.records.retention import in_use
+from scenarios.records.version import check_version
+from scenarios.verdict.metrics import find_fired_alerts
+
+VERDICT = "verdict.json"
+
+
+class VerdictFile(msgspec.Struct, frozen=True):
+    """The contents of `verdict.json`."""
+
+    outcome: Outcome
+    files: dict[str, str]  # path below the run directory -> SHA-256
+
+
+def judge(
+    incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()
+) -> Outcome:
+    """Compute the verdict for `run_dir`. The runner supplies why the run `failed`, if it did, and unexpected exits."""
+    records = Records(run_dir)
+    params = records.params()
+    found = Judgement((), {}, {})
+    why = failed
+    by_hand = tuple[str, ...]()
+    alerts = tuple[AlertFired, ...]()
+    try:
+        by_hand = records.by_hand()
+        for ledger in records.ledgers():
+            records.ledger(ledger)
+        if not failed:  # a partial run proves nothing
+            found = incident.oracle.judge(records, params)
+            alerts = find_fired_alerts(incident.card.drill.alert, records)
+    except RecordsBroken as broken:
+        why = why or str(broken)
+    except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
+        why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
+    coverage = by_key(params.slug, {**found.coverage, **found.cured, **found.finished})
+    status = _status(found, incident.card.verdict.max_violations, why)
+    return Outcome(
+        slug=params.slug,
+        variant=params.variant,
+        toggles=params.toggles,
+        seed=params.seed,
+        scale=params.scale,
+        verdict=status,
+        violations=_violations(found),
+        coverage=coverage,
+        metrics=found.metrics,
+        duration_s=duration_s,
+        run_dir=str(run_dir),
+        why=why,
+        by_hand=by_hand,
+        unexpected_exits=exits,
+        alerts=alerts,
+    )
+
+
+def _status(found: Judgement, allowed: int, why: str) -> Status:
+    if why:
+        return "ERROR"
+    if not found.coverage or not all(found.coverage.values()):
+        return "VACUOUS"
+    if len(found.violations) > allowed:
+        return "FAIL"
+    return "PASS" if all(found.cured.values()) and all(found.finished.values()) else "VACUOUS"
+
+
+def _violations(found: Judgement) -> Violations:
+    by_rule = dict(Counter(evidence.rule for evidence in found.violations))
+    return Violations(len(found.violations), by_rule, found.violations[:EVIDENCE_MAX])
+
+
+def write_verdict(run_dir: Path, outcome: Outcome) -> None:
+    """Write `verdict.json` atomically, with the hashes of the run's record files."""
+    write_atomically(
+        run_dir / VERDICT,
+        msgspec.json.format(msgspec.json.encode(VerdictFile(outcome, digests(run_dir))), indent=1) + b"\n",
+    )
+
+
+def digests(run_dir: Path) -> dict[str, str]:
+    """Return the SHA-256 of each record file, by relative path."""
+    files = sorted(path for path in run_dir.rglob("*.json*") if path.is_file() and not path.name.endswith(VERDICT))
+    return {
+        path.relative_to(run_dir).as_posix(): hashlib.sha256(read_file(path, RUN_FILE_BYTES_MAX)).hexdigest()
+        for path in files
+    }
+
+
+def read_verdict(run_dir: Path) -> VerdictFile:
+    """Read a run's `verdict.json`. Raise `UsageError` if it is missing or unreadable."""
+    check_version(run_dir)
+    return _read_verdict_file(run_dir)
+
+
+def _read_verdict_file(run_dir: Path) -> VerdictFile:
+    try:
+        return read_json(run_dir / VERDICT, VerdictFile, RUN_FILE_BYTES_MAX)
+    except (FileNotFoundError, NotADirectoryError):
+        raise UsageError(f"{run_dir} is not the directory of a finished run: it has no {VERDICT}") from None
+
+
+def verify(run_dir: Path) -> Outcome:
+    """Recompute a finished run's verdict. Return ERROR, with the location, if a file or the result has changed.
+
+    Modified records are not passed to the oracle, since its findings would say nothing about the original run.
+    """
+    with in_use(run_dir):
+        return _verify_unlocked(run_dir)
+
+
+def _verify_unlocked(run_dir: Path) -> Outcome:
+    damaged = ""
+    try:
+        check_version(run_dir)
+    except NewerFormat:
+        raise
+    except UsageError as error:  # a damaged version file counts as a damaged record
+        damaged = str(error)
+    sealed = _read_verdict_file(run_dir)
+    before = sealed.outcome
+    if changed := damaged or _first_changed_file(sealed.files, digests(run_dir)):
+        return Outcome(
+            slug=before.slug,
+            variant=before.variant,
+            toggles=before.toggles,
+            seed=before.seed,
+            scale=before.scale,
+            verdict="ERROR",
+            violations=Violations(0, {}, ()),
+            coverage={},
+            metrics={},
+            duration_s=before.duration_s,
+            run_dir=str(run_dir),
+            why=damaged or _first_broken_record(run_dir) or changed,
+            by_hand=before.by_hand,
+            unexpected_exits=before.unexpected_exits,
+        )
+    again = judge(load(before.slug), run_dir, before.duration_s, before.why, before.unexpected_exits)
+    if again.verdict != "ERROR" and (again.verdict, again.violations.count) != (
+        before.verdict,
+        before.violations.count,
+    ):
+        stored, computed = (
+            f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (before, again)
+        )
+        mismatch = f"{VERDICT} has {stored}, but the records give {computed}"
+        return msgspec.structs.replace(again, verdict="ERROR", why=mismatch)
+    return again
+
+
+def _first_broken_record(run_dir: Path) -> str:
+    """Return the first error in the parameters or the ledgers, or "" if they are intact."""
+    records = Records(run_dir)
+    try:
+        records.params()
+        for ledger in records.ledgers():
+            records.ledger(ledger)
+    except RecordsBroken as broken:
+        return str(broken)
+    return ""
+
+
+def _first_changed_file(then: dict[str, str], now: dict[str, str]) -> str:
+    for file in sorted({*then, *now}):
+        if file not in now:
+            return f"{file}: is missing"
+        if file not in then:
+            return f"{file}: was added after the verdict"
+        if then[file] != now[file]:
+            return f"{file}: was modified after the verdict"
+    return ""
+
+
+def raw_line(run_dir: Path, where: str) -> str:
+    """Return the raw record at a location such as `ledger/payd.jsonl:12`, or the reason why it is unavailable."""
+    file, _, number = where.partition(":")
+    try:
+        # The file name comes from verdict.json and is untrusted.
+        if "\0" in file or not (run_dir / file).resolve().is_relative_to(run_dir.resolve()):
+            return "is outside the run directory"
+        lines = read_file(run_dir / file, RUN_FILE_BYTES_MAX).decode(errors="replace").splitlines()
+    except OSError as error:
+        return f"cannot be read: {error.strerror}"
+    if not number:
+        return "\n".join(lines)
+    return lines[int(number) - 1] if number.isdigit() and 0 < int(number) <= len(lines) else "no such line"
+
+
+class LatestVerdict(msgspec.Struct, frozen=True):
+    """The latest verdict of a variant.
+
+    Attributes:
+        verdict: The newest verdict other than ERROR; ERROR only if no run has another.
+        run_dir: The directory of that run.
+        error: The reason, if the newest run ended in ERROR; otherwise empty.
+    """
+
+    verdict: str
+    run_dir: Path
+    error: str = ""
+
+
+def last_runs(runs: Path, slug: str) -> dict[str, LatestVerdict]:
+    """Return the latest verdict of each variant, among the runs that override no settings."""
+    found = {variant: _latest_verdict(runs, slug, variant) for variant in ("broken", "canonical")}
+    return {variant: last for variant, last in found.items() if last is not None}
+
+
+def expected_s(runs: Path, slug: str, variant: str, scale: float) -> float:
+    """Estimate the duration of a variant's workload from its last run. Return 0 if there is none."""
+    last = _latest_verdict(runs, slug, variant)
+    if last is None or last.verdict == "ERROR":
+        return 0.0
+    try:
+        records = Records(last.run_dir)
+        began_ns, ended_ns = records.worked_ns() or (0, 0)
+        return (ended_ns - began_ns) / 1e9 / records.params().scale * scale
+    except RecordsBroken:
+        return 0.0
+
+
+def last_good_pair(runs: Path, slug: str) -> tuple[Path, Path] | None:
+    """Return the newest (broken, fixed) runs that share a seed and time scale and have the expected verdicts."""
+    passed: dict[tuple[int, float], Path] = {}
+    at_least = load(slug).card.verdict.at_least
+    for run_dir in sorted(runs.glob(f"*-{slug}-canonical")):
+        if (outcome := _read_outcome(run_dir)) is not None and outcome.verdict == "PASS":
+            passed[outcome.seed, outcome.scale] = run_dir
+    for run_dir in sorted(runs.glob(f"*-{slug}-broken"), reverse=True):
+        outcome = _read_outcome(run_dir)
+        if outcome is None or outcome.verdict != "FAIL" or outcome.violations.count < at_least:
+            continue
+        if (outcome.seed, outcome.scale) in passed:
+            return run_dir, passed[outcome.seed, outcome.scale]
+    return None
+
+
+def find_counterpart(run_dir: Path) -> Path | None:
+    """Return the nearest finished run of the other variant with the same seed and time scale, if any.
+
+    A pair runs the broken variant first, so later runs are preferred for a broken run and earlier ones for a fixed run.
+    """
+    outcome = _read_outcome(run_dir)
+    if outcome is None:
+        return None
+    was_broken = outcome.variant == "broken"
+    others = sorted(run_dir.parent.glob(f"*-{outcome.slug}-{'canonical' if was_broken else 'broken'}"))
+    place = bisect(others, run_dir)
+    later = others[place:]
+    earlier = others[:place][::-1]
+    for other in (*later, *earlier) if was_broken else (*earlier, *later):
+        found = _read_outcome(other)
+        if found is not None and (found.seed, found.scale) == (outcome.seed, outcome.scale):
+            return other
+    return None
+
+
+def _read_outcome(run_dir: Path) -> Outcome | None:
+    try:
+        return read_verdict(run_dir).outcome
+    except UsageError:
+        return None
+
+
+def _latest_verdict(runs: Path, slug: str, variant: str) -> LatestVerdict | None:
+    newest: LatestVerdict | None = None
+    for run_dir in sorted(runs.glob(f"*-{slug}-{variant}"), reverse=True):
+        if not (run_dir / VERDICT).is_file():
+            continue
+        verdict, why = _verdict_and_reason(run_dir)
+        if verdict != "ERROR":
+            return LatestVerdict(verdict, run_dir, newest.error if newest is not None else "")
+        newest = newest or LatestVerdict(verdict, run_dir, why)
+    return newest
+
+
+def _verdict_and_reason(run_dir: Path) -> tuple[str, str]:
+    """Return a run's verdict and its error reason. An unreadable verdict counts as ERROR."""
+    try:
+        outcome = read_verdict(run_dir).outcome
+    except UsageError as error:
+        return "ERROR", str(error)
+    return outcome.verdict, outcome.why

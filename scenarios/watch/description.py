@@ -1,0 +1,90 @@
+"""Builds a run's first message from its incident spec and parameters, and loads a finished run as messages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+
+from scenarios.card.model import IncidentSpec, condition_holds, spec_for_settings
+from scenarios.records import Params, Records
+from scenarios.records.retention import in_use
+from scenarios.verdict.verdicts import VERDICT, read_verdict
+from scenarios.watch.fold import time_of
+from scenarios.watch.messages import (
+    LINES_MAX,
+    Clock,
+    PlannedFault,
+    ProcessDescription,
+    RecordLines,
+    RunDescription,
+    RunFinished,
+    RunUpdate,
+)
+from scenarios.watch.tail import Tail
+
+
+def describe_run(
+    card: IncidentSpec, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
+) -> RunDescription:
+    """Build the message that describes a run. The items of `workload` name the table rows known in advance."""
+    return RunDescription(
+        slug=card.slug,
+        variant=params.variant,
+        toggles=params.toggles,
+        seed=params.seed,
+        scale=params.scale,
+        run_dir=str(run_dir),
+        duration_s=card.scenario.duration_s * params.scale,
+        processes=tuple(
+            ProcessDescription(proc.name, proc.module, proc.client, bool(proc.start_on), proc.editor)
+            for proc in card.proc
+        ),
+        plan=tuple(
+            PlannedFault(
+                fault.do,
+                fault.target,
+                fault.on or f"at {fault.at_ms} ms",
+                fault.why,
+                condition_holds(fault.when, params.toggles),
+            )
+            for fault in card.fault
+        ),
+        hot={toggle.name: toggle.values for toggle in card.toggle if toggle.hot},
+        view=card.view,
+        window=card.window,
+        rows=_rows(card, workload),
+        failpoints=failpoints,
+        fills_time=card.scenario.usual_s[params.variant == "canonical"] >= card.scenario.duration_s,
+    )
+
+
+def _rows(card: IncidentSpec, workload: Any) -> tuple[str, ...]:
+    named = card.view.workload
+    if not named or not isinstance(workload, list):
+        return ()
+    return tuple(str(item[named]) for item in workload[:LINES_MAX] if isinstance(item, dict) and named in item)
+
+
+def load_updates(card: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
+    """Return all messages of a recorded run. Raise `RecordsBroken` or `UsageError` for an invalid run directory."""
+    with in_use(run_dir):
+        return _read_messages(card, run_dir)
+
+
+def _read_messages(card: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
+    records = Records(run_dir)
+    params = records.params()
+    news: list[RunUpdate] = [
+        describe_run(spec_for_settings(card, params.toggles), params, run_dir, records.truth().get("workload"))
+    ]
+    tail = Tail(run_dir)
+    while more := tail.read_new():
+        news += more
+    newest = max((time_of(line) for batch in news if isinstance(batch, RecordLines) for line in batch.lines), default=0)
+    news.append(Clock(newest, 0))
+    if (run_dir / VERDICT).is_file():
+        outcome = replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))  # the directory may have been moved
+        news.append(RunFinished(outcome))
+    return news

@@ -1,0 +1,42 @@
+"""Converts a simulated run into the events and turn reports that a live lab would produce."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from cluster.causes.trace import RunTrace
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
+from cluster.telemetry.turn_reports import LossReport, Note, encode_turn_reports, turn_note
+from cluster.telemetry.turns import FIELDS, START, LostMessage, Turn
+
+START_US: Micros = 5_000_000
+
+
+def events(story: RunTrace) -> list[FaultBegan | FaultEnded | ProcessChanged]:
+    return [replace(one.event, at_us=START_US + one.event.at_us) for one in story.events]
+
+
+def reports(story: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
+    """Yield the encoded turn reports node by node, then the loss reports."""
+    for node in nodes:
+        yield node, encode_turn_reports([note_of(turn, story) for turn in story.turns if turn.node == node])
+    for lost in story.losses:
+        report = _loss(lost, story)
+        yield report.sender, encode_turn_reports([report])
+
+
+def note_of(turn: Turn, story: RunTrace) -> Note:
+    fields = tuple(story.value(turn.node, field, turn.step) for field in FIELDS) if turn.changed else ()
+    sent = [(sent.receiver, sent.message) for sent in turn.sent]
+    taken = START if turn.took == START else turn.input
+    return turn_note(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
+
+
+def _loss(lost: LostMessage, story: RunTrace) -> LossReport:
+    letter = story.message(lost.number)
+    assert letter is not None
+    sent = letter.sent
+    return LossReport(START_US + lost.at_us, sent.sender, sent.receiver, lost.where, lost.why, lost.fault, sent.message)

@@ -1,0 +1,130 @@
+"""The trace of a simulated run is complete and causally ordered."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+import pytest
+
+from cluster.causes.trace import RunTrace
+from cluster.sim.setup import Setup
+from cluster.sim.stepped_run import SteppedRun
+from cluster.telemetry.turns import (
+    APPEND,
+    FIELDS,
+    HEARTBEAT,
+    HEARTBEAT_RESPONSE,
+    NEW_NODE,
+    PRE_VOTE,
+    REQUEST_VOTE,
+    START,
+    TIMER,
+    VOTE_RESPONSE,
+)
+from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
+from tests.marks import exhaustive_except
+
+SEEDS = range(10)
+PAUSED = msgspec.structs.replace(
+    PARTITIONED, steps=6_000, schedule=(*PARTITIONED.schedule, "at 1.6 pause n2 for 300ms")
+)
+
+
+@pytest.fixture(scope="module", params=exhaustive_except(SEEDS, (0, 7)))
+def run(request: pytest.FixtureRequest) -> tuple[RunTrace, SteppedRun]:
+    return traced_run(Setup(seed=request.param, steps=4_000))
+
+
+def test_every_message_is_received_lost_or_in_flight(run: tuple[RunTrace, SteppedRun]) -> None:
+    story, course = run
+    world = course.world
+    messages = [story.message(sent.number) for turn in story.turns for sent in turn.sent]
+    ends = Counter((message.taken is not None, message.lost is not None) for message in messages)
+    assert ends[True, True] == 0
+    under_way = sum(
+        getattr(act, "__name__", "") in ("_deliver", "_deliver_heartbeat", "_deliver_gossip")
+        for _, _, act, _ in world.heap
+    )
+    assert ends[False, False] == under_way
+    delivered = world.messages - world.client_messages + world.heartbeats + world.gossip
+    assert ends[True, False] + ends[False, True] == delivered + world.checker.dropped
+
+
+def test_cause_precedes_its_effect(run: tuple[RunTrace, SteppedRun]) -> None:
+    story, _ = run
+    caused = 0
+    for turn in story.turns:
+        cause = story.cause_of(turn)
+        if cause is not None:
+            caused += 1
+            assert cause.step <= turn.step
+            assert not turn.sender or cause.node == turn.sender
+    assert caused > len(story.turns) // 2
+
+
+def test_final_traced_values_match_the_node_state(run: tuple[RunTrace, SteppedRun]) -> None:
+    story, course = run
+    for host in course.world.hosts.values():
+        raft = host.replica.raft
+        found = [
+            story.value(host.node, field, course.world.steps)
+            for field in ("term", "vote", "commit", "last_index", "durable_index")
+        ]
+        assert found == [raft.term, raft.vote, raft.commit, raft.last_index, raft.durable_index]
+
+
+def test_field_change_starts_from_the_previous_value(run: tuple[RunTrace, SteppedRun]) -> None:
+    story, _ = run
+    now = {node: dict(zip(FIELDS, NEW_NODE, strict=True)) for node in {turn.node for turn in story.turns}}
+    for turn in story.turns:
+        for changed in turn.changed:
+            assert changed.before != changed.after
+            assert now[turn.node][changed.field] == changed.before
+            now[turn.node][changed.field] = changed.after
+
+
+def test_election_is_traced_with_its_messages_and_fault() -> None:
+    story, _ = traced_run(PAUSED)
+    first, second = election_wins(story)[:2]
+    assert second.took == VOTE_RESPONSE
+    assert {second.node, second.sender} <= set(second.why.split())
+    asked = story.cause_of(second)
+    assert asked is not None
+    assert asked.took == "disk"  # a vote is sent once it is durable
+    assert story.cause_of(asked).took == REQUEST_VOTE
+    (fault, *_) = (happening.event for happening in story.events if happening.event.at_us == 1_000_000)
+    lost = [
+        message.lost
+        for turn in story.turns_of(first.node, second.step)
+        for sent in turn.sent
+        if (message := story.message(sent.number)).lost
+    ]
+    assert lost
+    assert {(loss.why, loss.fault) for loss in lost} == {("cut", fault.id)}
+
+
+def test_trace_has_the_standard_message_and_input_kinds() -> None:
+    story, course = traced_run(PAUSED)
+    kinds = Counter(sent.kind for turn in story.turns for sent in turn.sent)
+    assert (
+        min(kinds[kind] for kind in (PRE_VOTE, REQUEST_VOTE, VOTE_RESPONSE, APPEND, HEARTBEAT, HEARTBEAT_RESPONSE)) > 0
+    )
+    took = Counter(turn.took for turn in story.turns)
+    assert took[START] == len(course.world.hosts)
+    assert took[TIMER] > 0
+
+
+def test_resumed_node_receives_its_queued_messages_in_one_step() -> None:
+    story, _ = traced_run(PAUSED)
+    (woken,) = (h.step for h in story.events if getattr(h.event, "why", "") == "SIGCONT")
+    turns = story.at(woken)
+    letters = [story.message(turn.trigger) for turn in turns if turn.sender]
+    assert len(letters) > 3
+    assert all(letter.taken in turns and letter.sent.receiver == "n2" for letter in letters)
+
+
+def test_sent_message_exposes_its_fields_by_name() -> None:
+    story, _ = traced_run(PAUSED)
+    sent = next(sent for turn in story.turns for sent in turn.sent if sent.kind == REQUEST_VOTE)
+    assert sent.fields == {"term": sent.term, "last_index": 0, "last_term": 0, "pre": False, "transfer": False}

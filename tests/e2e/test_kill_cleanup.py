@@ -1,0 +1,67 @@
+"""Killing the CLI, supervisor or zygote leaves nothing behind, even with a paused node and a partition.
+
+Only the slow test measures how long the cleanup takes.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import pytest
+
+from tests.cluster.supervisor.labs import SOON_S
+from tests.e2e.cli_process import HeadlessRun, faulty_headless_run
+from tests.marks import exhaustive_except
+
+pytestmark = pytest.mark.processes
+
+ROUNDS = 20
+
+
+async def _kill(run: HeadlessRun, victim: str, signum: signal.Signals = signal.SIGKILL) -> float:
+    os.kill({"front": run.pid, "supervisor": run.supervisor, "zygote": run.zygote}[victim], signum)
+    return await run.assert_no_leftovers()
+
+
+@pytest.mark.parametrize("victim", exhaustive_except(["front", "supervisor", "zygote"], ["front"]))
+async def test_nothing_outlives_sigkill(victim: str) -> None:
+    async with faulty_headless_run() as run:
+        await _kill(run, victim)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("victim", ["front", "supervisor", "zygote"])
+async def test_cleanup_after_sigkill_is_consistently_fast(victim: str, capsys: pytest.CaptureFixture[str]) -> None:
+    took_s: list[float] = []
+    for _ in range(ROUNDS):
+        async with faulty_headless_run() as run:
+            took_s.append(await _kill(run, victim))
+    mean_ms, most_ms = 1e3 * sum(took_s) / ROUNDS, 1e3 * max(took_s)
+    assert max(took_s) < SOON_S
+    with capsys.disabled():
+        print(f"\nkill -9 {victim}, {ROUNDS} times: cleanup mean {mean_ms:.0f} ms, max {most_ms:.0f} ms")  # noqa: T201
+
+
+@pytest.mark.parametrize("signum", exhaustive_except([signal.SIGTERM, signal.SIGINT, signal.SIGHUP], [signal.SIGINT]))
+async def test_signal_stops_the_lab_and_prints_the_report(signum: signal.Signals) -> None:
+    async with faulty_headless_run("--json") as run:
+        await _kill(run, "front", signum)
+        assert run.process.stdout is not None
+        assert b'"clean_exit": true' in run.process.stdout.read()
+        assert run.process.returncode == 130
+
+
+@pytest.mark.parametrize(
+    ("victim", "line"),
+    [("supervisor", "the supervisor terminated"), ("zygote", "the lab ended early: the zygote process exited")],
+)
+async def test_cli_reports_which_process_died(victim: str, line: str) -> None:
+    async with faulty_headless_run("--json") as run:
+        await _kill(run, victim)
+        assert run.process.stderr is not None
+        errors = run.process.stderr.read().decode()
+        assert line in errors
+        assert "Traceback" not in errors
+        assert run.process.returncode == 4

@@ -1,0 +1,68 @@
+"""Lab drill faults are determined by the seed, have distinct descriptions, and map to valid lab commands."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.commands.grammar import parse
+from scenarios.drill.actions import parse_action
+from scenarios.drill.debrief import why_not
+from scenarios.drill.lab.faults import KINDS, NODES, all_faults, build_spec, pick_fault, plan_lab_drill
+from scenarios.drill.plan import FALSE_ALARM, FALSE_ALARM_TEXT, LEVELS
+from tests.scenarios.drill.lab.seeds import SEEDS
+
+
+def test_every_fault_kind_is_sampled_often() -> None:
+    found = [pick_fault(seed).kind for seed in range(500)]
+    assert {kind: found.count(kind) > 60 for kind in KINDS} == dict.fromkeys(KINDS, True)
+
+
+def test_fault_descriptions_are_distinct() -> None:
+    found = list(all_faults())
+    assert len({trouble.description for trouble in found}) == len(found)
+
+
+@pytest.mark.parametrize("trouble", list(all_faults()), ids=lambda trouble: f"{trouble.kind}-{'-'.join(trouble.nodes)}")
+def test_fault_commands_are_valid_lab_commands(trouble: object) -> None:
+    command = getattr(trouble, "command", "")
+    assert parse(command).verb in ("pause", "crash", "disk", "cut", "slow")
+    assert all(node in command for node in getattr(trouble, "nodes", ()))
+
+
+@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+@pytest.mark.parametrize("level", LEVELS)
+def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, level: int) -> None:
+    plan = plan_lab_drill(seed, level)
+    assert plan_lab_drill(seed, level) == plan
+    assert len({*plan.answers}) == len(plan.answers) == LEVELS[level].answers
+    assert {plan.right, FALSE_ALARM_TEXT} <= {*plan.answers}
+    assert [batch.struck for batch in plan.batches][:2] == [False, False]
+    assert any(batch.struck for batch in plan_lab_drill(seed, level, batches=1).batches)
+
+
+@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+def test_the_debrief_says_why_each_wrong_answer_is_wrong(seed: int) -> None:
+    about, plan = build_spec(seed), plan_lab_drill(seed, 3)
+    wrong = [choice.id for choice in plan.choices if choice.id not in (plan.right_id, FALSE_ALARM.id)]
+    assert all(why_not(about, answer) for answer in wrong)
+    assert about.drill.right == plan.right
+
+
+@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+def test_no_hint_gives_away_the_answer(seed: int) -> None:
+    about = build_spec(seed)
+    assert len({*about.drill.hints}) == 3
+    assert about.drill.right not in about.drill.hints
+
+
+def test_mitigations_are_set_like_incident_settings() -> None:
+    about, plan = build_spec(1), plan_lab_drill(1, 2)
+    assert [
+        parse_action(f"set {line}", about, plan.choices).what for line in ("repair yes", "Replace N3", "transfer=n2")
+    ] == [
+        "repair=yes",
+        "replace=n3",
+        "transfer=n2",
+    ]
+    assert parse_action("restart n3", about, plan.choices).what == "n3"
+    assert {"no", *NODES} == {*about.toggle[1].values}

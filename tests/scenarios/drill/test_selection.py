@@ -1,0 +1,36 @@
+"""Random selection of an incident for a drill."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.core.errors import UsageError
+from scenarios.catalog import load_specs
+from scenarios.drill.selection import SEEDS, filter_by_family, pick_incident, seed_for
+
+CARDS = load_specs()
+
+
+@pytest.mark.parametrize("first", [1, 7, SEEDS - 1])
+def test_every_incident_is_selected_by_some_seed(first: int) -> None:
+    for card in CARDS:
+        seed = seed_for(card.slug, CARDS, first)
+        assert pick_incident(CARDS, seed) is card
+        assert 0 <= seed < SEEDS
+
+
+def test_family_is_matched_by_a_word_of_its_name() -> None:
+    found = filter_by_family(CARDS, "saga")
+    assert {card.scenario.family for card in found} == {"Distributed Transactions & Saga"}
+    assert len(found) == 3
+    assert pick_incident(found, 7) in found
+
+
+@pytest.mark.parametrize(
+    ("words", "why"),
+    [("gossip", "unknown family 'gossip'"), ("&", r"'&' matches \d families"), (" ", "unknown family")],
+)
+def test_unknown_family_error_lists_all_families(words: str, why: str) -> None:
+    with pytest.raises(UsageError, match=why) as refused:
+        filter_by_family(CARDS, words)
+    assert all(card.scenario.family in str(refused.value) for card in CARDS)

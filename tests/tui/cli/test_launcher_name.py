@@ -1,0 +1,27 @@
+"""Commands in messages use the name by which faultline was started."""
+
+from __future__ import annotations
+
+import shlex
+
+import pytest
+
+from tui.cli import launcher_name as module
+from tui.cli.launcher_name import STARTED_AS, with_launcher_name
+
+MESSAGE = (
+    "faultline attach 12 reattaches; `faultline drill` (see faultline --help). Use faultline within faultline.toml"
+)
+
+
+@pytest.mark.parametrize("installed", [False, True])
+@pytest.mark.parametrize("called", ["", "./faultline", "../my lab/faultline"])
+def test_the_start_script_is_named_as_it_was_called(
+    called: str, installed: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(STARTED_AS, called)
+    monkeypatch.setattr(module.shutil, "which", lambda name: "/usr/bin/faultline" if installed else None)
+    name = shlex.quote(called) if called and not installed else "faultline"
+    assert with_launcher_name(MESSAGE) == (
+        f"{name} attach 12 reattaches; `{name} drill` (see {name} --help). Use faultline within faultline.toml"
+    )

@@ -1,0 +1,34 @@
+"""`--break '?'`: lists the injectable protocol bugs."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+import click
+
+from cluster.commands.injected_bugs import INJECTED_BUGS
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.wrapping import wrap_words
+
+LIST = "?"
+
+
+def format_bug_list(live: bool) -> str:
+    """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
+    lines = []
+    for name, mistake in sorted(INJECTED_BUGS.items()):
+        how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
+        lines += [
+            name,
+            *wrap_words(mistake.does, 80, first="  ", rest="  "),
+            *([f"  to trigger: {how}"] if live else []),
+        ]
+    return "\n".join(lines)
+
+
+def list_bugs_if_requested(ctx: click.Context, param: click.Parameter, names: Iterable[str]) -> tuple[str, ...]:
+    """Handle `--break`: print the list of bugs and exit if a value is "?", or else return the values."""
+    if LIST in (names := tuple(names)):
+        click.echo(with_launcher_name(format_bug_list(live=ctx.info_name == "live")))
+        ctx.exit(0)
+    return names

@@ -1,0 +1,157 @@
+"""`faultline drill --join`: join a drill from another terminal, invite a trainee, or resume a drill."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import time
+from collections.abc import Iterable
+
+from cluster.core.errors import EnvironmentFailed, UsageError
+from cluster.runtime.platform import controlling_terminal
+from cluster.text.plaintext import mask_controls
+from scenarios.catalog import load, load_specs
+from scenarios.drill.attach import DrillClient, Role, RunningDrill, attach_to_drill, list_running_drills
+from scenarios.drill.checkpoints import claim_checkpoint
+from scenarios.drill.history import RESUMABLE_S, ClaimedCheckpoint, drill_state, find_expired
+from scenarios.drill.invitation import Invitation, list_invitations, publish_invitation
+from scenarios.drill.selection import seed_for
+from tui.cli.drill_choice import DEFAULT_LEVEL
+from tui.cli.exits import GOOD
+from tui.cli.incident_options import progress
+from tui.cli.input_lines import InputLines
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.user_paths import drills_home
+from tui.cli.wrapping import wrap_labelled
+
+POLL_INTERVAL_S = 0.3
+
+
+def join_drill(role: Role, seed: int | None) -> int:
+    """Join the drill with `seed`, or the newest one, until it ends or the user types `leave`.
+
+    Raise `UsageError` if no such drill is running.
+    """
+    drills = list_running_drills()
+    if not drills:
+        raise UsageError("no drill is running; start one with `faultline drill`")
+    matching = [drill for drill in drills if seed in (None, drill.seed)]
+    if not matching:
+        raise UsageError(f"no running drill has seed {seed} (running: {_describe_drills(drills)})")
+    if len(matching) > 1:
+        progress(
+            f"{len(matching)} drills are running; joining the newest. "
+            f"Use --seed to choose another: {_describe_drills(matching)}"
+        )
+    return asyncio.run(_follow_drill(matching[-1], role))
+
+
+def _describe_drills(drills: Iterable[RunningDrill]) -> str:
+    return ", ".join(f"seed {drill.seed}{_terminal_of(drill.pid)}" for drill in drills)
+
+
+def _terminal_of(pid: int) -> str:
+    terminal = controlling_terminal(pid)
+    return f" on {terminal}" if terminal else ""
+
+
+def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
+    """Wait for a trainee, then join as the instructor. The invitation hides the incident: it holds only a seed."""
+    load(slug)
+    seed = seed_for(slug, load_specs(), first_seed)
+    options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
+    there = f"On another machine:\n  faultline drill --seed {seed}{options}"
+    here = (
+        "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
+    )
+    print(with_launcher_name(f"{here}\n{there}"), flush=True)
+    earlier = {*list_running_drills()}
+    try:
+        with publish_invitation(Invitation(seed, level, batches)):
+            while not (
+                begun := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
+            ):
+                time.sleep(POLL_INTERVAL_S)
+    except OSError as error:
+        raise EnvironmentFailed(f"cannot open a socket to wait for a trainee: {error.strerror}") from None
+    return asyncio.run(_follow_drill(begun[0], "instructor"))
+
+
+def find_drill_for_trainee(seed: int | None, *, by_hand: bool) -> Invitation | ClaimedCheckpoint:
+    """Return a waiting instructor's invitation, or else a disconnected drill to resume. Raise `UsageError`."""
+    if waiting := [one for one in list_invitations() if seed in (None, one.seed)]:
+        return waiting[-1]
+    if by_hand and (before := claim_checkpoint(drills_home(), seed)) is not None:
+        return before
+    if drills := list_running_drills():
+        raise UsageError(f"a trainee is already on call ({_describe_drills(drills)}); use --join observer to watch")
+    if by_hand and (lost := find_expired(drills_home(), seed)) is not None:
+        when = time.strftime("%H:%M", time.localtime(lost.at_s))
+        raise UsageError(
+            f"the drill disconnected at {when} can no longer be resumed (limit: {RESUMABLE_S / 60:.0f} minutes). "
+            "Run `faultline drills --score` for its partial score, or `faultline drill` to start another"
+        )
+    raise UsageError("no instructor is waiting; start a drill on your own with `faultline drill`")
+
+
+async def _follow_drill(drill: RunningDrill, role: Role) -> int:
+    """Follow a drill to its end, rejoining if the trainee disconnects and resumes."""
+    at: RunningDrill | None = drill
+    while at is not None:
+        at = await _wait_for_resume(at) if await _attend(at, role) else None
+    return GOOD
+
+
+async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
+    """Wait for a drill to be resumed in another process and return it. Return None if it ended or expired."""
+    told = False
+    while (state := drill_state(drills_home(), lost.seed)) != "over":
+        if found := [drill for drill in list_running_drills() if drill.seed == lost.seed and drill.pid != lost.pid]:
+            return found[-1]
+        if state == "rests" and not told:
+            told = True
+            print(
+                with_launcher_name(
+                    "The trainee disconnected and can resume with `faultline drill --join`. Press ctrl+c to leave."
+                ),
+                flush=True,
+            )
+        await asyncio.sleep(POLL_INTERVAL_S)
+    if told:
+        print(f"The drill was not resumed within {RESUMABLE_S / 60:.0f} minutes and has ended.", flush=True)
+    return None
+
+
+async def _attend(drill: RunningDrill, role: Role) -> bool:
+    """Print a drill's events and forward input to it. Return True if the drill closed, False if the user left."""
+    try:
+        visited = await attach_to_drill(drill, role)
+    except OSError:
+        raise UsageError("the drill has just ended") from None
+    lines = _forward_input(visited, sys.stdin.fileno())
+    try:
+        while (told := await visited.messages.get()) is not None:
+            print(wrap_labelled(mask_controls(f"{told.at_s:6.1f} s  {told.text}")), flush=True)
+    finally:
+        lines.stop()
+    return not visited.left
+
+
+def _forward_input(visited: DrillClient, source: int) -> InputLines:
+    """Start sending input lines to the drill. EOF leaves the drill only if the input is a terminal."""
+
+    def on_line(line: str) -> None:
+        text = mask_controls(line).strip()
+        if text.lower() in ("leave", "quit", "q"):
+            visited.leave()
+        elif text and not visited.left:
+            visited.send_command(text)
+
+    def on_eof() -> None:
+        if os.isatty(source):
+            visited.leave()
+
+    lines = InputLines(source, on_line, on_eof, visited.leave)
+    lines.start()
+    return lines

@@ -1,0 +1,166 @@
+"""Options and helpers shared by the incident commands.
+
+Verdicts map to exit codes: PASS 0, FAIL 1, VACUOUS 3, ERROR 4. For several runs, the most severe one applies.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import click
+import msgspec
+
+from cluster.core.errors import UsageError
+from tui.cli.exits import ENVIRONMENT, GOOD, UNKNOWN, VIOLATION
+from tui.cli.launcher_name import with_launcher_name
+from tui.cli.user_paths import runs_home
+from tui.modes.incidents.time_scale import measure_scale, scale_notice
+from tui.option_types import DecimalNumber, corrected_spelling
+
+if TYPE_CHECKING:
+    from scenarios.card.model import IncidentSpec
+    from scenarios.records.outcome import Outcome
+    from scenarios.verdict.report import Pair
+
+_EXITS = {"PASS": GOOD, "FAIL": VIOLATION, "VACUOUS": UNKNOWN, "ERROR": ENVIRONMENT}
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, ...]) -> str:
+    """Resolve an incident's number or name, such as `split brain scheduler`, to its slug."""
+    from scenarios.seed_rows import rows
+
+    if not words:
+        return ""
+    named = {f"{row.n:02}": row.slug for row in rows()}
+    text = " ".join(words)
+    return named.get(text.zfill(2)) or corrected_spelling(text, named.values())
+
+
+SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
+SLUG = click.argument("slug", nargs=-1, required=True, metavar="SLUG", callback=_resolve_slug)
+OPTIONAL_SLUG = click.argument("slug", nargs=-1, metavar="[SLUG]", callback=_resolve_slug)  # else ""
+JSON = click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")
+_RUNS_HELP = "Directory for run records. The newest 200 runs (at most 1 GiB) and all runs in use are kept."
+RUNS = click.option("--runs", type=click.Path(file_okay=False), default="", help=_RUNS_HELP)
+_BACKENDS_HELP = (
+    "Use an external server: redis=redis://USER:PASSWORD@HOST:PORT/0, mqtt=mqtt://…, "
+    "kv=etcd://HOST:PORT,HOST:PORT. For TLS: rediss://, mqtts://, "
+    "etcds://…?cacert=FILE&cert=FILE&key=FILE. kv=etcd starts the locally installed etcd."
+)
+_OPTIONS = (
+    click.option("--seed", type=click.IntRange(0, 2**32 - 1), help="Workload seed.  [default: random]"),
+    click.option(
+        "--scale",
+        type=DecimalNumber(0.1, 20.0),
+        help="Multiply all durations by this factor.  [default: 1, higher on a busy machine]",
+    ),
+    click.option("--backend", "backends", multiple=True, metavar="NAME=URL", help=_BACKENDS_HELP),
+    RUNS,
+    JSON,
+)
+
+
+class VariantChoice(click.Choice[str]):
+    """`broken` or `fixed`. Converts `fixed` to the stored name `canonical`, which is accepted too."""
+
+    def __init__(self) -> None:
+        super().__init__(["broken", "fixed"], case_sensitive=False)
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        if str(value).lower() in ("fixed", "canonical"):
+            return "canonical"
+        return super().convert(value, param, ctx)
+
+
+def run_options(command: F) -> F:
+    """Add the options shared by all commands that run an incident."""
+    for option in reversed(_OPTIONS):
+        command = option(command)
+    return command
+
+
+def runs_dir(wanted: str) -> Path:
+    """Create and return the directory for run records: `wanted`, or the default in the user's state directory."""
+    from cluster.processes.rundir import absolute
+
+    path = absolute(wanted) if wanted else runs_home()
+    path.mkdir(mode=0o700, parents=True, exist_ok=True)
+    return path
+
+
+def parse_backends(texts: Iterable[str], card: IncidentSpec) -> dict[str, tuple[str, ...]]:
+    """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
+    from scenarios.run.servers import check_urls
+
+    found: dict[str, tuple[str, ...]] = {}
+    for text in texts:
+        name, equals, urls = text.strip().strip("\"'").partition("=")
+        name = name.strip().lower()
+        if not equals or not name.isalnum():  # do not echo the value: it may contain a password
+            raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(card.backend) or 'none'}")
+        found[name] = (*found.get(name, ()), urls)
+    return check_urls(card.backend, found, card.slug)
+
+
+def probe_backends(
+    texts: Iterable[str], card: IncidentSpec, runs: Iterable[Mapping[str, str]], scale: float | None
+) -> tuple[dict[str, tuple[str, ...]], float]:
+    """Parse `--backend` values and probe the servers that `runs` (the settings of each run) will use.
+
+    Return the URLs by backend and the time scale. The scale defaults to what this machine's load requires, and is
+    raised if an external etcd cannot support it.
+    """
+    from scenarios.run.external_servers import probe_external_servers
+
+    checked = parse_backends(texts, card)
+    if scale is None:
+        scale = float(measure_scale(card.scenario.core_share))
+        if scale > 1:
+            progress(f"{card.slug}: {scale_notice(scale)}")
+    possible = probe_external_servers(card, checked, runs, scale) if checked else scale
+    if possible != scale:
+        progress(
+            f"{card.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {possible:g}"
+        )
+    return checked, possible
+
+
+def print_result(document: Any, words: Callable[[], str], *, as_json: bool) -> None:
+    """Print a result to standard output: `document` as JSON, or the text that `words` returns."""
+    print(msgspec.json.encode(document).decode() if as_json else with_launcher_name(words()), flush=True)
+
+
+def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
+    """Report unexpected process exits on standard error, in case the JSON consumer reads only the verdict."""
+    from scenarios.records.outcome import variant_name
+
+    for outcome in outcomes:
+        for exit in outcome.unexpected_exits:
+            progress(f"{outcome.slug}: {variant_name(outcome.variant)}: {exit.description}")
+
+
+def exit_code(verdict: str) -> int:
+    return _EXITS[verdict]
+
+
+def comparison_exit_code(outcomes: Iterable[Any]) -> int:
+    """Return the exit code for runs that are only compared: ERROR and VACUOUS are failures, PASS and FAIL are not."""
+    verdicts = {outcome.verdict for outcome in outcomes}
+    if "ERROR" in verdicts:
+        return ENVIRONMENT
+    return UNKNOWN if "VACUOUS" in verdicts else GOOD
+
+
+def pair_exit_code(found: Pair) -> int:
+    """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
+    if found.good:
+        return GOOD
+    return comparison_exit_code((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
+
+
+def progress(text: str) -> None:
+    """Print a progress message to standard error."""
+    click.echo(f"faultline: {text}", err=True)
