@@ -20,7 +20,7 @@ Invariants:
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any
 
 from scenarios.kit import fence, idempotency, ledger_outbox
@@ -107,9 +107,7 @@ class Payd:
         if self._idempotency_guard is None or not key or self._process.toggle(self._process.args["remembers"]) == "off":
             return await self._execute_effect(kind, args, lambda _answered: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
-        effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]] = lambda keep: self._execute_effect(
-            kind, args, keep
-        )  # noqa: E731
+        effect = partial(self._execute_effect, kind, args)
         how, answered = await self._idempotency_guard.serve(key, request, effect)
         if how != "done":
             await self._ledger.append(how, **args, receipt=answered[1].get("receipt", ""))

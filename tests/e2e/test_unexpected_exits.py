@@ -100,7 +100,7 @@ async def test_node_internal_error_is_a_violation_with_its_last_output(runtime: 
         why = run.observer.view.nodes["n2"].why
         code, entry, errors = await run.finish()
     assert (entry["process"], entry["signal"], entry["exit_code"]) == ("n2", None, 1)
-    assert entry["last_words"][-1] == "internal error: LawBroken: terms never fall: from 7 to 3"
+    assert entry["last_words"][-1] == "internal error: InvariantViolation: terms never fall: from 7 to 3"
     # The dashboard and the report use the same text.
     assert entry["how"] == why == f"exited with 1: {entry['last_words'][-1]}"
     assert re.fullmatch(rf"faultline: n2 exited at \d+\.\d s: {re.escape(why)}\n", errors)

@@ -151,7 +151,7 @@ def test_raft_reports_transfer_and_rejected_change():
         if ready.persist is not None:
             inputs.append(Persisted(ready.persist.token))
     assert raft.against(change=Change(add=("n2",))) == ""
-    raft.state.handover = Handover("n2", 3_000_000)
+    raft.state.transfer = Handover("n2", 3_000_000)
     assert raft.transfer_target == "n2"
     assert raft.against(Change(add=("n3",))) != ""
 

@@ -74,7 +74,7 @@ class Replica(Generic[C]):
         self.counter = counter
         state = msgspec.json.encode(counter)
         if state != self._saved:
-            self._database.keep(state)
+            self._database.save_state(state)
             self._saved = state
 
     def _sell(self, order: str, left: C) -> None:
