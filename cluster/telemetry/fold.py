@@ -41,6 +41,7 @@ from cluster.telemetry.view import (
     NodeView,
     PastFault,
     Rumour,
+    display_end_reason,
     without_unknown_nodes,
 )
 from cluster.telemetry.violation_text import describe_check
@@ -359,7 +360,7 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
     if ended.fault.kind == "pause":
         view = apply_pause_change(view, ended.fault.targets, event.at_us)
     residue = f" ({event.residue})" if event.residue else ""
-    text = f"{display_command(ended.fault.text)}  #{event.id} {event.why}{residue}"
+    text = f"{display_command(ended.fault.text)}  #{event.id} {display_end_reason(event.why)}{residue}"
     return _add_log_line(view, event.at_us, ",".join(ended.fault.targets[:1]), "HEAL", text, event.id)
 
 

@@ -14,6 +14,8 @@ from msgspec.structs import replace
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import (
+    ENDED_BY_CRASH,
+    ENDED_WITH_LAB,
     AckedCounted,
     FaultBegan,
     GroupChanged,
@@ -132,6 +134,18 @@ _TAGS = {
     "GROUP": "MEMBERS",
     "COUNT": "AUDIT",
 }
+
+
+_END_REASON_LABELS = {
+    ENDED_WITH_LAB: "lab stopped",
+    ENDED_BY_CRASH: "process killed",
+    "done": "completed",
+}
+
+
+def display_end_reason(why: str) -> str:
+    """Return the text to show for the stored reason why a fault ended."""
+    return _END_REASON_LABELS.get(why, why)
 
 
 def display_tag(kind: str) -> str:

@@ -409,6 +409,8 @@ class Orchestrator:
 
     def _handle_trace_event(self, event: str, name: str) -> None:
         self._timeline.on_trace_event(event, name)
+        if self._ending:
+            return  # processes still send trace events while they shut down
         for proc in self._card.proc:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)

@@ -67,7 +67,7 @@ class RunSession:
         return self._process.pid
 
     def submit(self, text: str) -> int:
-        """Send a command line and return the request number that its `Answered` will carry."""
+        """Send a command line and return the request number that its `CommandResponse` will carry."""
         self._last_request += 1
         self._connection.send(RUN_COMMANDS, CommandRequest(self._last_request, text))
         return self._last_request

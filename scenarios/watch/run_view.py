@@ -3,7 +3,7 @@
 Invariants:
 - The same record lines produce the same view, however the files are interleaved.
 - Every collection is bounded. Omitted rows are counted.
-- Cells and counters come from the records. The verdict comes only from `Judged` and is never predicted.
+- Cells and counters come from the records. The verdict comes only from `RunFinished` and is never predicted.
 """
 
 from __future__ import annotations

@@ -20,7 +20,7 @@ from tests.e2e import cli_process, test_drill_resume
 from tests.marks import exhaustive_except
 from tests.scenarios.faultline_runs import faultline
 from tests.scenarios.real_runs import SEED, RealRuns
-from tests.scenarios.test_attacks import standing
+from tests.scenarios.test_attacks import paused_run
 
 pytestmark = [pytest.mark.processes, pytest.mark.usefixtures("emulated")]
 needs_tmux = pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed")
@@ -90,7 +90,7 @@ async def test_nothing_outlives_sigkill_without_a_parent_death_signal(victim):
 
 @pytest.mark.parametrize("victim", exhaustive_except(["runner", "zygote"], ["runner"]))
 def test_paused_worker_and_redis_server_do_not_outlive_sigkill(victim, tmp_path):
-    with standing(tmp_path) as run, closing(run._family) as family:
+    with paused_run(tmp_path) as run, closing(run._family) as family:
         assert run.server() in run.below
         os.kill(run.pid if victim == "runner" else run.zygote, signal.SIGKILL)
         assert family.still_there() == []

@@ -12,8 +12,8 @@ from collections.abc import Hashable, Iterable
 from cluster.commands import display_command, verb_at
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone, Event
-from cluster.telemetry.view import ClusterView, PastFault
+from cluster.telemetry.events import CommandDone, Event
+from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
 from tui.modes.lab.panes.recent_events import just_now
@@ -26,12 +26,6 @@ OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.NEEDLESS: "No effect",
 }
 # Display text for the codes in `FaultEnded.why`, which recordings store. Other codes are shown unchanged.
-_END_REASON_LABELS = {
-    ENDED_WITH_LAB: "lab stopped",
-    ENDED_BY_CRASH: "process killed",
-    "undone": "reverted",
-    "done": "completed",
-}
 
 
 def describe_command_results(batch: Iterable[Event], seat: str) -> list[str]:
@@ -50,7 +44,7 @@ def describe_command_results(batch: Iterable[Event], seat: str) -> list[str]:
 
 
 def _describe_fault_end(past: PastFault) -> str:
-    reason = _END_REASON_LABELS.get(past.why, past.why)
+    reason = display_end_reason(past.why)
     residue = f", {past.residue}" if past.residue else ""
     return f"Fault {past.fault.id} ended: {reason}{residue}."
 

@@ -10,9 +10,9 @@ from tui.cli.launcher_name import with_launcher_name
 EPILOG = """\b
 Settings in config.toml, with their defaults:
   theme = "auto"       # match the terminal; press T to list themes
-  signs = "unicode"    # "ascii": draw with ASCII characters only
+  glyphs = "unicode"   # "ascii": draw with ASCII characters only
   motion = "full"      # "reduced": fewer updates, no animation
-  leave = "ask"        # "at-once": q quits without confirmation
+  quit = "ask"         # "at-once": q quits without confirmation
   mouse = "on"         # "off": leave text selection to the terminal
   title = "on"         # "off": do not set the terminal title
   clipboard = "osc52"  # or a command that reads stdin, such as "wl-copy"

@@ -153,8 +153,8 @@ def _draws_ascii(ui: UiState) -> bool:
     """Resolve the ASCII setting as `build_app` does, without loading themes."""
     from tui.shell.config import load_config
 
-    config = load_config({"signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("signs",))
-    return config.of("signs") == "ascii"
+    config = load_config({"glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), state_home(), ("glyphs",))
+    return config.of("glyphs") == "ascii"
 
 
 def build_app(
@@ -165,8 +165,8 @@ def build_app(
     from tui.shell.config import load_config
 
     home = state_home()
-    config = load_config({"theme": theme, "signs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
-    ui = replace(ui, ascii=config.of("signs") == "ascii", newcomer=config.newcomer, past=config.lines)
+    config = load_config({"theme": theme, "glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
+    ui = replace(ui, ascii=config.of("glyphs") == "ascii", newcomer=config.newcomer, past=config.lines)
     return FaultlineApp(
         session, initial, ui, theme=config.of("theme"), staging=staging._replace(config=config, kept=home)
     )

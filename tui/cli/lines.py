@@ -80,7 +80,7 @@ def print_line(text: str) -> None:
 
 async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
     home = state_home()
-    at_once = load_config({}, os.environ, config_file(), home).of("leave") == "at-once"
+    at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), seat=session.name)
     seat = LineClient(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)

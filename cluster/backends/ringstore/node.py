@@ -80,7 +80,7 @@ class LiveNode:
         self.gave_up: asyncio.Future[tuple[NodeId, ...]] = asyncio.get_running_loop().create_future()
 
     async def serve(self, tasks: asyncio.TaskGroup, plan: FaultPlan) -> None:
-        """Listen, dial the peers and start running. Raise `PortTaken` if the port is in use."""
+        """Listen, dial the peers and start running. Raise `PortUnavailable` if the port is in use."""
         self._shim.apply(plan, now_us())  # messages can arrive before `listen` returns
         await self._transport.listen()
         self._transport.dial(tasks, (peer for peer in self._spec.ports if peer != self._spec.node))

@@ -26,7 +26,7 @@ START_TIMEOUTS = 3
 
 
 class MonitoredNode:
-    """The state of one monitored node. `patience_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
+    """The state of one monitored node. `silence_limits_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
 
     __slots__ = ("arrival_us", "convicted", "has_heartbeat", "silence_limits_us", "window")
 

@@ -13,7 +13,7 @@ from cluster.backends.etcd.interface import Compare, Kv, Put
 
 
 class RaftInventory:
-    """Inventory in the Raft store, under the run's key `prefix`. Methods may raise `Refused` or `Undecided`."""
+    """Inventory in the Raft store, under the run's key `prefix`. Methods may raise `Refused` or `OutcomeUnknown`."""
 
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv

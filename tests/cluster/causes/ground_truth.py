@@ -318,7 +318,7 @@ class GroundTruth:
             votes=dict(state.votes),
             acknowledged_index=state.quorum_index() if state.role is Role.LEADER else 0,
             election_due_us=state.election_due_us,
-            leader_heard_us=state.leader_heard_us,
+            leader_heard_us=state.leader_contact_us,
             restarted=state.restarted,
         )
 

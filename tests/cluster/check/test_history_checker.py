@@ -323,7 +323,7 @@ def test_long_history_with_indeterminate_writes_is_checked_by_excerpts(
 def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPatch, seeds: int) -> None:
     """Treat every history as long and every search as stuck, so that excerpts are always used."""
     monkeypatch.setattr(judging.RegisterChecker, "advance", lambda self, steps: setattr(self, "state", "unknown"))
-    for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("TURN_STEPS", 1), ("_EXCERPT", size)):
+    for name, value in (("_WHOLE_MAX", 0), ("_STUCK_TURNS", 1), ("SLICE_STEPS", 1), ("_EXCERPT", size)):
         monkeypatch.setattr(judging, name, value)
     monkeypatch.setattr(linearizations, "_SLICE_STEPS", 1)
     monkeypatch.setattr(excerpt, "_NEARBY", 2 * size)

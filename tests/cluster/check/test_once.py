@@ -10,7 +10,7 @@ from cluster.check.once import exactly_once, repeats
 KEYS = st.sampled_from("abcdef")
 
 
-@hypothesis.handle_line(st.sets(KEYS), st.lists(KEYS))
+@hypothesis.given(st.sets(KEYS), st.lists(KEYS))
 def test_every_effect_is_accounted_for(wanted: set[str], effects: list[str]) -> None:
     count = exactly_once(sorted(wanted), effects)
     assert len(effects) == len(wanted) - len(count.missing) + len(count.strange) + sum(count.extra.values())
@@ -28,7 +28,7 @@ def test_duplicates_follow_the_first_occurrence() -> None:
     assert list(repeats(effects, lambda effect: effect[0])) == [(("a", 1), ("a", 3)), (("a", 1), ("a", 4))]
 
 
-@hypothesis.handle_line(st.lists(st.tuples(KEYS, st.integers())))
+@hypothesis.given(st.lists(st.tuples(KEYS, st.integers())))
 def test_listed_duplicates_match_the_count(effects: list[tuple[str, int]]) -> None:
     extra = exactly_once([], (key for key, _ in effects)).extra
     assert len(list(repeats(effects, lambda effect: effect[0]))) == sum(extra.values())

@@ -77,7 +77,7 @@ def test_freeze_suspends_deadlines() -> None:
     assert moved == {early.id: 103 * S, during.id: 101 * S}  # three seconds were left of one; the other begins now
     assert not leases.frozen
     assert leases.thaw(200 * S) == ()
-    assert [lease.id for lease in leases.due(101 * S)] == [during.id]
+    assert [lease.id for lease in leases.expired(101 * S)] == [during.id]
 
 
 def test_lease_lasts_four_times_as_long_at_quarter_speed() -> None:

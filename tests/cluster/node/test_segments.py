@@ -163,12 +163,12 @@ from pathlib import Path
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.messages import Entry, HardState, Snapshot
 from cluster.core.raft.ready import Persist
-from cluster.storage import snapshot_files as snapfiles
-from cluster.node.segments import Segments
+from cluster.storage import snapshot_files
+from cluster.node.segments import SegmentedLog
 def entry(index, size):
     data = index.to_bytes(8, "big") + bytes(size)
     return Persist(index, HardState(index, "n1"), None, index, (Entry(index, 1, data),))
-log = Segments(Path(sys.argv[1]))
+log = SegmentedLog(Path(sys.argv[1]))
 index = len(log.recovered.entries)
 while True:
     batch = [entry(index + n, size=(index * 37 + n) % 3000) for n in range(1, 2 + index % 5)]

@@ -14,7 +14,7 @@ ROOT = Path(__file__).resolve().parents[3]
 _OWNER = """
 import asyncio, signal, sys
 from pathlib import Path
-from cluster.processes.owner import Children
+from cluster.processes.owner import ProcessOwner
 from cluster.processes.zygote import Exited, fork_zygote
 
 def fail(payload):
@@ -39,7 +39,7 @@ async def main(children, log):
     print(exits.get_nowait(), len(result.survivors), result.zygote.code)
 
 folder = Path(sys.argv[1])
-asyncio.run(main(Children(*fork_zygote((), str(folder / "zygote.log")), folder / "zygote.log"), folder / "a.log"))
+asyncio.run(main(ProcessOwner(*fork_zygote((), str(folder / "zygote.log")), folder / "zygote.log"), folder / "a.log"))
 """
 
 

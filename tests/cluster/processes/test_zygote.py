@@ -19,16 +19,16 @@ from cluster.processes.zygote import REPORTS, REQUESTS, Exited, Kill, Spawn, for
 _, channel = fork_zygote((), sys.argv[1])
 frames, heard = FrameSplitter(), []
 
-def end_of(name):
+def describe_exit(name):
     while not (found := [report.status for report in heard if isinstance(report, Exited) and report.name == name]):
         heard.extend(map(REPORTS.decode_body, frames.feed(channel.recv(65536))))
     return found[0]
 
 channel.sendall(REQUESTS.encode(Spawn("other", "signal:sigwait", bytes([signal.SIGUSR1]), sys.argv[1])))
 channel.sendall(REQUESTS.encode(Spawn("node", "cluster.node.process:run", b"", sys.argv[1])))
-print(end_of("node"))
+print(describe_exit("node"))
 channel.sendall(REQUESTS.encode(Kill("other", signal.SIGTERM)))
-print(end_of("other"))
+print(describe_exit("other"))
 """
 
 # The children are stopped before they get to run, and then their parent is killed.

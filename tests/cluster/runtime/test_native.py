@@ -85,7 +85,7 @@ def test_binary_manifest_counts_as_missing(made: tuple[Path, Path]) -> None:
 
 def test_environment_variable_disables_or_locates_the_build(made: tuple[Path, Path]) -> None:
     folder, _ = made
-    code = "from cluster.runtime import native; print(native.STATE, native.place())"
+    code = "from cluster.runtime import native; print(native.STATE, native.build_directory())"
 
     def said(switch: str) -> list[str]:
         environ = {**os.environ, "FAULTLINE_NATIVE": switch, "PYTHONPATH": str(native.ROOT)}

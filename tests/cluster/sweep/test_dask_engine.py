@@ -177,10 +177,10 @@ def test_invalid_address_is_rejected(address: str) -> None:
         cluster_engine(address)
 
 
-def test_missing_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch, refused_port: int) -> None:
     monkeypatch.setattr("cluster.sweep.dask_engine.CONNECT_TIMEOUT_S", 0.2)
     with pytest.raises(EnvironmentFailed, match="cannot reach a scheduler"):
-        sweep(SMALL, 0, 3, cluster_engine("dask://127.0.0.1:1"))
+        sweep(SMALL, 0, 3, cluster_engine(f"dask://127.0.0.1:{refused_port}"))
 
 
 def test_missing_package_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -24,7 +24,7 @@ async def test_idle_time_refills_up_to_capacity() -> None:
     assert await buckets.level("bob", 6_010.0) == 0
 
 
-@hypothesis.handle_line(TIMES)
+@hypothesis.given(TIMES)
 async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) -> None:
     buckets = TokenBuckets(lambda: SIZE)
     passed = [at for at in times if await buckets.admit("ann", float(at))]
@@ -33,7 +33,7 @@ async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) ->
             assert last + 1 - first <= SIZE.capacity + (end - begin) / SIZE.token_ms + 1e-6
 
 
-@hypothesis.handle_line(st.lists(st.integers(-500, 500), max_size=30))
+@hypothesis.given(st.lists(st.integers(-500, 500), max_size=30))
 def test_backward_clock_does_not_change_the_level(times: list[int]) -> None:
     bucket = Bucket(2.0, 0.0)
     for at in times:

@@ -25,13 +25,13 @@ FOUND = hypothesis.settings(database=None, derandomize=True, max_examples=5_000,
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.handle_line(play=TRACES)
+@hypothesis.given(play=TRACES)
 def test_merge_tolerates_reordering_and_duplicates(kind: Any, play: list[Step]) -> None:
     assert violated_properties(list(states(kind(), play))) == set()
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.handle_line(play=TRACES, dice=st.randoms(use_true_random=False))
+@hypothesis.given(play=TRACES, dice=st.randoms(use_true_random=False))
 def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], dice: Any) -> None:
     found = list(states(kind(), play))
     again = [*found, *dice.choices(found, k=5)]
@@ -41,12 +41,12 @@ def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], d
     assert sum(merged(found).taken.values()) == taken
 
 
-@hypothesis.handle_line(play=TRACES)
+@hypothesis.given(play=TRACES)
 def test_bounded_counter_never_goes_below_zero(play: list[Step]) -> None:
     assert not overdrawn(BoundedCounter(), play)
 
 
-@hypothesis.handle_line(play=TRACES)
+@hypothesis.given(play=TRACES)
 def test_transfers_conserve_rights(play: list[Step]) -> None:
     whole = merged(list(states(BoundedCounter(), play)))
     assert sum(map(whole.rights_of, REPLICAS)) == whole.value

@@ -14,7 +14,11 @@ from tests.cluster.backends.redis.pairs import Pair
 pytestmark = pytest.mark.processes
 
 LONG_MS = 600_000
-NOBODY = "redis://127.0.0.1:1/0"
+
+
+@pytest.fixture
+def unreachable(refused_port: int) -> str:
+    return f"redis://127.0.0.1:{refused_port}/0"
 
 
 @pytest.fixture
@@ -56,14 +60,14 @@ async def test_lock_is_exclusive_and_job_log_is_shared(
 
 
 async def test_two_primaries_hand_out_the_same_token(
-    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+    unreachable: str, urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
 ) -> None:
     # Wait for replication, so that the rest of the test depends on the partition and not on lag.
     assert await duty(*urls, replicated=True).acquire("s1", 1) == 1
     replica = RedisClient(urls[1])
     await replica.promote()
     await replica.close()
-    here, there = duty(urls[0], NOBODY), duty(NOBODY, urls[1])
+    here, there = duty(urls[0], unreachable), duty(unreachable, urls[1])
     tokens = []
     for side, owner in ((here, "s2"), (there, "s3")):
         while (token := await side.acquire(owner, LONG_MS)) is None:
@@ -84,6 +88,6 @@ async def test_lock_is_released_if_replication_times_out(
     assert await careful.holder() is None
 
 
-async def test_request_fails_without_a_primary(duty: Callable[..., RedisLeaderStore]) -> None:
+async def test_request_fails_without_a_primary(unreachable: str, duty: Callable[..., RedisLeaderStore]) -> None:
     with pytest.raises(NoPrimary):
-        await duty(NOBODY).acquire("s1", LONG_MS)
+        await duty(unreachable).acquire("s1", LONG_MS)

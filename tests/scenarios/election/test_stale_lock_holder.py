@@ -75,10 +75,10 @@ def test_external_etcd_lock_behaves_like_the_built_in_one(tmp_path: Path) -> Non
             assert all(outcome["coverage"].values())
 
 
-def test_unresponsive_server_is_an_environment_failure(tmp_path: Path) -> None:
-    code, outcome = faultline("run", SLUG, "--backend", "redis=redis://127.0.0.1:1/0", "--runs", tmp_path)
+def test_unresponsive_server_is_an_environment_failure(tmp_path: Path, refused_port: int) -> None:
+    code, outcome = faultline("run", SLUG, "--backend", f"redis=redis://127.0.0.1:{refused_port}/0", "--runs", tmp_path)
     assert (code, outcome["verdict"]) == (4, "ERROR")
-    assert "127.0.0.1:1: connection refused" in outcome["why"]
+    assert f"127.0.0.1:{refused_port}: connection refused" in outcome["why"]
 
 
 ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")

@@ -11,7 +11,7 @@ import hypothesis.strategies as st
 from scenarios.kit import fence
 
 
-@hypothesis.handle_line(st.lists(st.tuples(st.sampled_from(["a", "b"]), st.integers(1, 5))))
+@hypothesis.given(st.lists(st.tuples(st.sampled_from(["a", "b"]), st.integers(1, 5))))
 def test_a_token_passes_unless_a_newer_one_did(asked: list[tuple[str, int]]) -> None:
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
         db.execute(fence.SCHEMA)

@@ -31,7 +31,7 @@ async def test_users_are_counted_separately(kind: type[FixedWindows | SlidingWin
     assert len(await passed(counting, [1.0] * 9, "bob")) == 3
 
 
-@hypothesis.handle_line(PAUSES)
+@hypothesis.given(PAUSES)
 async def test_sliding_window_enforces_the_limit_exactly(
     pauses: list[int],
 ) -> None:
@@ -43,7 +43,7 @@ async def test_sliding_window_enforces_the_limit_exactly(
         before += [at] if room else []
 
 
-@hypothesis.handle_line(PAUSES)
+@hypothesis.given(PAUSES)
 async def test_fixed_window_allows_the_first_requests_of_each_window(pauses: list[int]) -> None:
     times = [float(sum(pauses[:count])) for count in range(1, len(pauses) + 1)]
     let_through, opened = await passed(FixedWindows(LIMIT), times), -LIMIT.period_ms

@@ -29,7 +29,7 @@ def test_healthy_link_forwards_immediately() -> None:
     assert way.next_due_us is None
 
 
-@hypothesis.handle_line(st.lists(st.tuples(st.integers(0, 2_000), st.booleans()), max_size=40), st.integers(0, 1_000))
+@hypothesis.given(st.lists(st.tuples(st.integers(0, 2_000), st.booleans()), max_size=40), st.integers(0, 1_000))
 def test_order_is_kept_under_any_delay_or_partition(steps: list[tuple[int, bool]], seed: int) -> None:
     way, now, got = DelayQueue(random.Random(seed), lossy=False), 0, []
     for number, (pause_us, cut) in enumerate(steps):

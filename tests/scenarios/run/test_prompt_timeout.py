@@ -54,7 +54,7 @@ async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, m
         if phase == "goes on":
             over.set()
 
-    servers = SimpleNamespace(awake=(), stand=_nothing, go_on=_nothing)
+    servers = SimpleNamespace(never_frozen=(), freeze=_nothing, resume=_nothing)
     stands = RunFreezer(FreezeOptions(str(tmp_path / "clock")), timeline, processes, servers, str, tell)  # type: ignore[arg-type]
     async with asyncio.timeout(10), asyncio.TaskGroup() as tasks:
         stands.begin(tasks)

@@ -41,8 +41,8 @@ def judged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         return judge(incident, stale_lock_run(records, WORSE if asked.settings else TWICE), 1.0)
 
     monkeypatch.setattr("scenarios.run.runner.run", instead)
-    for place in ("incident", "run_in_series"):
-        monkeypatch.setattr(f"tui.cli.{place}.scale_here", lambda _: 1)
+    for place in ("incident_options", "run_in_series"):
+        monkeypatch.setattr(f"tui.cli.{place}.measure_scale", lambda _: 1)
 
 
 def test_a_row_names_the_rules_the_most_violated_first(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -49,7 +49,7 @@ def test_reading_one_setting_does_not_import_textual(tmp_path: Path) -> None:
     (tmp_path / "choices.json").write_text('{"theme": "nord", "glyphs": "ascii"}')
     code = (
         "import sys; from pathlib import Path; from tui.shell.config import load_config; home = Path(sys.argv[1])\n"
-        "print(merged_config({}, {}, home / 'config.toml', home, ('glyphs',)).of('glyphs'), 'textual' in sys.modules)"
+        "print(load_config({}, {}, home / 'config.toml', home, ('glyphs',)).of('glyphs'), 'textual' in sys.modules)"
     )
     write_config(tmp_path, 'theme = "gruvbox"')
     done = subprocess.run([sys.executable, "-P", "-c", code, str(tmp_path)], capture_output=True, text=True, check=True)

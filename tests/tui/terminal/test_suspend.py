@@ -24,6 +24,6 @@ async def test_suspend_is_rejected_without_job_control() -> None:
     ids=["a session of its own", "a job"],
 )
 def test_job_control_detection(settings: dict[str, object], waits: bool) -> None:
-    code = "from tui.terminal.suspend import has_job_control; print(shell_waits())"
+    code = "from tui.terminal.suspend import has_job_control; print(has_job_control())"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, **settings)  # type: ignore[call-overload]
     assert done.stdout == f"{waits}\n"

@@ -175,7 +175,7 @@ import asyncio, sys
 from cluster.backends.etcd.etcd_client import EtcdKv
 
 async def main():
-    kv = await EtcdKv.connecting_to(sys.argv[1:], 8_000)
+    kv = await EtcdKv.from_urls(sys.argv[1:], 8_000)
     print(await kv.get("nobody wrote it"))
     await kv.close()
 

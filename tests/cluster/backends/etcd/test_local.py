@@ -171,7 +171,7 @@ def test_members_dial_the_given_peer_urls(tmp_path: Path) -> None:
 _FAILS_OVER = """
 import asyncio, sys
 from cluster.backends.etcd.etcd_client import EtcdKv
-from cluster.core.errors import Undecided
+from cluster.core.errors import OutcomeUnknown
 
 async def main():
     kv = await EtcdKv.open(sys.argv[1:], 5_000)
@@ -182,7 +182,7 @@ async def main():
         try:
             print(await kv.put("k", "2"))
             break
-        except Undecided:  # the request went to the dead member, or there is no leader yet
+        except OutcomeUnknown:  # the request went to the dead member, or there is no leader yet
             pass
     await kv.close()
 

@@ -33,7 +33,7 @@ def test_bit_positions_are_stable() -> None:
     assert positions("https://site.example/00000", Shape(38_341, 7)) == [3992, 22902, 3471, 22381, 2950, 21860, 2429]
 
 
-@hypothesis.handle_line(SMALL, ITEMS)
+@hypothesis.given(SMALL, ITEMS)
 def test_no_false_negatives_at_any_fill(shape: Shape, items: list[str]) -> None:
     bloom = Bloom(shape)
     for i, item in enumerate(items):
@@ -42,7 +42,7 @@ def test_no_false_negatives_at_any_fill(shape: Shape, items: list[str]) -> None:
         assert all(earlier in bloom for earlier in items[: i + 1])
 
 
-@hypothesis.handle_line(SMALL, ITEMS)
+@hypothesis.given(SMALL, ITEMS)
 def test_adding_is_commutative_and_idempotent(shape: Shape, items: list[str]) -> None:
     first, second = Bloom(shape), Bloom(shape)
     for item in items:
@@ -53,7 +53,7 @@ def test_adding_is_commutative_and_idempotent(shape: Shape, items: list[str]) ->
     assert not any(first.add(item) for item in items)
 
 
-@hypothesis.handle_line(ITEMS)
+@hypothesis.given(ITEMS)
 def test_growing_filter_has_no_false_negatives(items: list[str]) -> None:
     scalable = ScalableBloom(3, 0.1)
     for item in items:

@@ -27,7 +27,7 @@ def test_cell_positions_are_stable() -> None:
     assert positions("198.18.0.28", Shape(256, 2)) == (8, 93)
 
 
-@hypothesis.handle_line(SMALL, ITEMS)
+@hypothesis.given(SMALL, ITEMS)
 def test_each_row_sums_to_the_total_and_the_estimate_is_the_minimum(shape: Shape, items: list[str]) -> None:
     sketch, truth = counted(shape, items), Counter(items)
     for number, row in enumerate(sketch.rows):
@@ -41,14 +41,14 @@ def test_each_row_sums_to_the_total_and_the_estimate_is_the_minimum(shape: Shape
         )
 
 
-@hypothesis.handle_line(SMALL, ITEMS)
+@hypothesis.given(SMALL, ITEMS)
 def test_never_undercounts_and_conservative_update_is_no_worse(shape: Shape, items: list[str]) -> None:
     plain, conservative = counted(shape, items), counted(shape, items, conservative=True)
     for item, count in Counter(items).items():
         assert count <= conservative.estimate(item) <= plain.estimate(item)
 
 
-@hypothesis.handle_line(SMALL, ITEMS, st.randoms(use_true_random=False))
+@hypothesis.given(SMALL, ITEMS, st.randoms(use_true_random=False))
 def test_order_does_not_matter(shape: Shape, items: list[str], rng: object) -> None:
     shuffled = list(items)
     rng.shuffle(shuffled)

@@ -27,7 +27,7 @@ def counted(items: list[int], precision: int = 14, seed: int = 0) -> HyperLogLog
     return sketch
 
 
-@hypothesis.handle_line(ITEMS, ITEMS, ITEMS, PRECISIONS, SEEDS)
+@hypothesis.given(ITEMS, ITEMS, ITEMS, PRECISIONS, SEEDS)
 def test_merge_is_the_union_commutative_and_idempotent(
     one: list[int], other: list[int], third: list[int], precision: int, seed: int
 ) -> None:
@@ -38,7 +38,7 @@ def test_merge_is_the_union_commutative_and_idempotent(
     assert merge_sketches([a, a]).registers == a.registers
 
 
-@hypothesis.handle_line(ITEMS, PRECISIONS, PRECISIONS, SEEDS)
+@hypothesis.given(ITEMS, PRECISIONS, PRECISIONS, SEEDS)
 def test_folded_sketch_equals_one_built_at_the_lower_precision(
     items: list[int], one: int, other: int, seed: int
 ) -> None:
@@ -46,7 +46,7 @@ def test_folded_sketch_equals_one_built_at_the_lower_precision(
     assert counted(items, high, seed).fold(low).registers == counted(items, low, seed).registers
 
 
-@hypothesis.handle_line(ITEMS, ITEMS, PRECISIONS, PRECISIONS)
+@hypothesis.given(ITEMS, ITEMS, PRECISIONS, PRECISIONS)
 def test_sketches_of_two_precisions_merge_to_the_lower_one(
     one: list[int], other: list[int], first: int, second: int
 ) -> None:
@@ -54,7 +54,7 @@ def test_sketches_of_two_precisions_merge_to_the_lower_one(
     assert found.registers == counted(one + other, min(first, second)).registers
 
 
-@hypothesis.handle_line(ITEMS, st.integers(4, 9), st.integers(0, 65_535))
+@hypothesis.given(ITEMS, st.integers(4, 9), st.integers(0, 65_535))
 def test_bytes_round_trip(items: list[int], precision: int, seed: int) -> None:
     sketch = counted(items, precision, seed)
     again = from_bytes(sketch.to_bytes())

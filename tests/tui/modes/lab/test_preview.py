@@ -22,7 +22,7 @@ VIEWS = {
         name: getattr(sample, name)()
         for name in (
             "healthy",
-            "mock_up",
+            "split_brain",
             "no_leader",
             "fresh",
             "one_way",
@@ -53,7 +53,9 @@ def typed(view: ClusterView, text: str) -> tuple[PreviewLine, ...]:
     return bench.store.ui.prompt.preview
 
 
-@pytest.mark.parametrize("seen", exhaustive_except(VIEWS, ("empty", "healthy", "mock_up", "no_leader", "quorum_lost")))
+@pytest.mark.parametrize(
+    "seen", exhaustive_except(VIEWS, ("empty", "healthy", "split_brain", "no_leader", "quorum_lost"))
+)
 @pytest.mark.parametrize("role", ROLES)
 def test_previewed_sides_match_applied_partition(seen: str, role: str) -> None:
     view, text = VIEWS[seen], f"cut {role} | rest"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from cluster.commands import display_command
 from cluster.telemetry.events import FaultBegan
 from cluster.telemetry.freeze import lab_us
-from cluster.telemetry.view import ClusterView, PastFault
+from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.connectivity import remaining_us
 from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
@@ -130,7 +130,9 @@ def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Ro
     fault = past.fault
     shape, plain, _ = KINDS.get(fault.kind, ("!", "!", "warn"))
     zero = view.lab.at_us if view.lab is not None else 0
-    tail = f"{past.why} at {clock(past.ended_us, zero)} after {duration(past.ended_us - fault.at_us)}"
+    tail = (
+        f"{display_end_reason(past.why)} at {clock(past.ended_us, zero)} after {duration(past.ended_us - fault.at_us)}"
+    )
     residue = f", {past.residue}" if past.residue else ""
     # Truncate the command rather than the outcome: the fault id leads to the full command.
     room = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
