@@ -59,15 +59,15 @@ class RingStoreNode:
         node: NodeId,
         ring: Ring,
         policy: Policy,
-        dice: Rng,
+        rng: Rng,
         life: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, store.Hint] | None = None,
         seeds: Iterable[NodeId] | None = None,
     ) -> None:
         self.node = node
-        self.store = RingStore(node, ring, policy.ringstore, dice, life, rows, hints)
-        self.gossip = Gossip(node, ring, life, policy.gossip, dice)
+        self.store = RingStore(node, ring, policy.ringstore, rng, life, rows, hints)
+        self.gossip = Gossip(node, ring, life, policy.gossip, rng)
         self.detector = FailureDetector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
         # The gossiped ring entries that were already passed to the store, by (author, key).

@@ -73,13 +73,13 @@ def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
     return Decision(delays_us=tuple(_delay(fault, dice) for _ in range(copies)), blame=fault.lease)
 
 
-def _delay(fault: LinkFault, dice: Rng) -> Micros:
+def _delay(fault: LinkFault, rng: Rng) -> Micros:
     delay = fault.delay_us
     if fault.jitter_us:
-        delay += dice.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
-    if fault.reorder > 0 and dice.random() < fault.reorder:
+        delay += rng.randrange(2 * fault.jitter_us + 1) - fault.jitter_us
+    if fault.reorder > 0 and rng.random() < fault.reorder:
         # Long enough for the messages of the next few round trips to overtake it.
-        delay += 5_000 + dice.randrange(45_000)
+        delay += 5_000 + rng.randrange(45_000)
     return max(0, delay)
 
 

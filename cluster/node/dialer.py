@@ -26,12 +26,12 @@ BUFFER_BYTES_HIGH: Final = 256 * 1024
 class Dialer:
     """Maintains the connection to `peer` for its `SendQueue`."""
 
-    def __init__(self, identity: Identity, peer: NodeId, complaints: WarningLog, dice: Rng) -> None:
+    def __init__(self, identity: Identity, peer: NodeId, complaints: WarningLog, rng: Rng) -> None:
         self.peer = peer
         self.send_queue = SendQueue()
         self._identity = identity
         self._warnings = complaints
-        self._rng = dice
+        self._rng = rng
         self._redial_requested = asyncio.Event()
 
     def redial_now(self) -> None:

@@ -37,14 +37,14 @@ class FaultShim:
         faulty: Whether any outgoing link has a fault. If not, callers may bypass `send`.
     """
 
-    def __init__(self, node: NodeId, dice: Rng) -> None:
+    def __init__(self, node: NodeId, rng: Rng) -> None:
         self.node = node
         self.own = NodeFault(node)
         self.version = 0
         self.dropped: dict[NodeId, int] = {}
         self.lost: DropCallback | None = None
         self.doubled: DuplicateCallback | None = None
-        self._rng = dice
+        self._rng = rng
         self.faulty = False
         self._outgoing_faults: dict[NodeId, LinkFault] = {}
         self._blocked_sources: dict[NodeId, int] = {}  # source -> fault id

@@ -46,7 +46,7 @@ class Transport:
         inbox: MessageReceiver,
         open_client: OpenSession,
         complaints: WarningLog,
-        dice: Rng,
+        rng: Rng,
         codec: Codec[Any] = wire.PEER,
     ) -> None:
         self.sent = 0
@@ -58,7 +58,7 @@ class Transport:
         self._registry = ConnectionRegistry(identity, {"peer": self._open_peer, "client": open_client}, complaints)
         self._sessions: dict[NodeId, PeerSession] = {}
         self._epochs: dict[NodeId, int] = {}
-        self._rng = dice
+        self._rng = rng
         self._dialers: dict[NodeId, Dialer] = {}
         self._tasks: asyncio.TaskGroup | None = None
         self._datagrams = GossipEndpoint(identity, self._on_gossip, complaints)

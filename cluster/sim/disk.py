@@ -38,16 +38,16 @@ class Disk:
         self,
         node: NodeId,
         typical_us: Micros,
-        dice: SeededRng,
+        rng: SeededRng,
         later: Callable[[Micros, Callable[[int], None], int], None],
         durable: Callable[[int], None],
     ) -> None:
         self._node = node
         self._typical_us = typical_us
-        self._rng = dice
+        self._rng = rng
         self._later = later
         self._durable = durable
-        self._files = DiskFiles(node, dice.randrange(1 << 32))
+        self._files = DiskFiles(node, rng.randrange(1 << 32))
         self._waiting: list[Persist] = []
         self._stages: deque[Stage] = deque()
         self._writing = b""

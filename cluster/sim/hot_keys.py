@@ -19,12 +19,12 @@ class HotKeyChooser:
         self.key_generation = 0
         self._keys_chosen = 0
 
-    def next(self, dice: SeededRng) -> str:
+    def next(self, rng: SeededRng) -> str:
         self._keys_chosen += 1
         if self._keys_chosen > HOT_KEYS * OPERATIONS_PER_KEY:
             self.key_generation = self.key_generation + 1
             self._keys_chosen = 0
-        return f"{generation_prefix(self.key_generation)}/k{dice.randrange(HOT_KEYS)}"
+        return f"{generation_prefix(self.key_generation)}/k{rng.randrange(HOT_KEYS)}"
 
 
 def generation_prefix(key_generation: int) -> str:

@@ -39,11 +39,11 @@ class ChosenOperation(msgspec.Struct, frozen=True):
 class OperationChooser:
     """One client's generator. Keys include a hash of `secret`, to separate labs that reuse a data directory."""
 
-    def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, dice: Rng) -> None:
+    def __init__(self, client: str, incarnation: int, secret: bytes, clients: int, rng: Rng) -> None:
         self._client = client
         self._incarnation = incarnation
         self._clients = max(1, clients)
-        self._rng = dice
+        self._rng = rng
         self._run = hashlib.blake2b(secret, digest_size=3).hexdigest()
         self._written = 0
         self._last_read_values: dict[str, str] = {}  # the last value read per key: what a compare-and-set expects

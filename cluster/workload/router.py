@@ -21,7 +21,7 @@ class Router:
     """Lazy connections to all nodes. `target` is the node that receives the next request."""
 
     def __init__(
-        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, dice: Rng
+        self, client: str, members: dict[NodeId, int], voters: tuple[NodeId, ...], secret: bytes, rng: Rng
     ) -> None:
         self._client = client
         self._secret = secret
@@ -29,7 +29,7 @@ class Router:
         self._voters = list(voters)
         self._unresponsive_nodes: set[NodeId] = set()  # since the last successful request
         self.update_members(members)
-        self._rng = dice
+        self._rng = rng
         self.target: NodeId = self._choose_node(excluding=None)
 
     def update_members(self, members: dict[NodeId, int], voters: tuple[NodeId, ...] = ()) -> None:

@@ -21,8 +21,8 @@ WAITING_BYTES_MAX = 256 * 1024
 class DelayQueue:
     """A FIFO queue of chunks with release times. Set `lossy` only if chunks are whole messages, which may be lost."""
 
-    def __init__(self, dice: Rng, *, lossy: bool) -> None:
-        self._dice = dice
+    def __init__(self, rng: Rng, *, lossy: bool) -> None:
+        self._rng = rng
         self._lossy = lossy
         self._waiting: deque[tuple[Micros, bytes]] = deque()
         self._waiting_bytes = 0
@@ -37,7 +37,7 @@ class DelayQueue:
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
 
     def put(self, piece: bytes, now_us: Micros) -> None:
-        for delay_us in decide(self._fault, len(piece), self._dice).delays_us:
+        for delay_us in decide(self._fault, len(piece), self._rng).delays_us:
             self._last_due_us = max(self._last_due_us, now_us + delay_us)
             self._waiting.append((self._last_due_us, piece))
             self._waiting_bytes += len(piece)

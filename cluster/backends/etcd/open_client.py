@@ -8,7 +8,7 @@ from cluster.core.types import Rng
 
 
 async def open_urls(
-    urls: tuple[str, ...], name: str, dice: Rng, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
+    urls: tuple[str, ...], name: str, rng: Rng, *, timeout_ms: float, attempt_ms: float = ATTEMPT_MS, first: int = 0
 ) -> Kv:
     """Open a client for the servers at `urls`.
 
@@ -29,4 +29,4 @@ async def open_urls(
         if first:
             return await EtcdKv.from_urls((*urls[first - 1 :], *urls[: first - 1]), timeout_ms)
         return await EtcdKv.open(urls, timeout_ms)
-    return RaftKv(urls, name, dice, attempt_ms=attempt_ms, timeout_ms=timeout_ms, first=f"n{first}" if first else "")
+    return RaftKv(urls, name, rng, attempt_ms=attempt_ms, timeout_ms=timeout_ms, first=f"n{first}" if first else "")

@@ -68,14 +68,14 @@ class RaftKv:
         self,
         urls: Iterable[str],
         name: str,
-        dice: Rng,
+        rng: Rng,
         *,
         first: str = "",
         attempt_ms: float = ATTEMPT_MS,
         timeout_ms: float = TIMEOUT_MS,
     ) -> None:
         members, secret = _members_and_secret(urls)
-        self._route = Router(name, members, tuple(members), secret, dice)
+        self._route = Router(name, members, tuple(members), secret, rng)
         self._route.target = first or self._route.target
         self._attempt_us = round(attempt_ms * MS)
         self._timeout_us = round(timeout_ms * MS)

@@ -52,7 +52,7 @@ class LiveNode:
     def __init__(
         self,
         spec: StoreSpec,
-        dice: Rng,
+        rng: Rng,
         tell: Callable[[PlanApplied | Traced], None],
         broken: Callable[[BaseException], None],
     ) -> None:
@@ -62,12 +62,12 @@ class LiveNode:
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
         self._node = RingStoreNode(
-            spec.node, ring, spec.policy, dice, spec.life, self._file.rows(), self._file.hints(), spec.seeds
+            spec.node, ring, spec.policy, rng, spec.life, self._file.rows(), self._file.hints(), spec.seeds
         )
-        self._shim = FaultShim(spec.node, dice)
+        self._shim = FaultShim(spec.node, rng)
         complaints = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.life, spec.ports, spec.secret)
-        self._transport = Transport(identity, self._shim, self, self._open_client, complaints, dice, PEER)
+        self._transport = Transport(identity, self._shim, self, self._open_client, complaints, rng, PEER)
         self._freeze_watch = PauseDetector(spec.policy.freeze_gap_us, now_us())
         self._waiting_inputs: deque[RingStoreNodeInput] = deque()
         self._datagrams: deque[FromGossip] = deque()

@@ -23,7 +23,7 @@ _POLLS_PER_TTL = 8
 
 
 async def follow_seed_registry(
-    registry: Registry, node: NodeId, life: int, dice: Rng, named: Callable[[NodeId], None]
+    registry: Registry, node: NodeId, life: int, rng: Rng, named: Callable[[NodeId], None]
 ) -> None:
     """Compete for the seed entry until cancelled, and call `named` with the seed whenever the entry changes."""
     me = f"{node}.{life}"
@@ -32,7 +32,7 @@ async def follow_seed_registry(
     while True:
         try:
             lock = lock or KvLock(
-                await open_urls(registry.urls, me, dice, timeout_ms=registry.entry_ms), registry.prefix
+                await open_urls(registry.urls, me, rng, timeout_ms=registry.entry_ms), registry.prefix
             )
             entry = await _renew_or_read_entry(lock, me, registry.entry_ms)
         except (Refused, OutcomeUnknown, EnvironmentFailed):

@@ -91,7 +91,7 @@ class RaftState:
         node: NodeId,
         voters: Sequence[NodeId],
         policy: RaftPolicy,
-        dice: Rng,
+        rng: Rng,
         hard: HardState,
         entries: Sequence[Entry],
         snapshot: Snapshot | None = None,
@@ -99,7 +99,7 @@ class RaftState:
     ) -> None:
         self.node = node
         self.policy = policy
-        self.rng = dice
+        self.rng = rng
         self.term = hard.term
         self.vote = None if policy.forget_vote_on_restart else hard.vote
         self.log = Log(entries, base[0] + 1, base[1])

@@ -71,12 +71,12 @@ class RingStore:
         node: NodeId,
         ring: Ring,
         policy: RingstorePolicy,
-        dice: Rng,
+        rng: Rng,
         life: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, Hint] | None = None,
     ) -> None:
-        self._state = state = NodeState(node, ring, policy, dice, life)
+        self._state = state = NodeState(node, ring, policy, rng, life)
         for key, cells in rows:
             state.rows.merge(key, cells)
         self._hints = Hints(state, dict(hints or {}))

@@ -120,10 +120,10 @@ def leaf_of(key: str) -> int:
 class NodeState:
     """The shared state of one node. `life` is its generation number, which keeps ids unique across restarts."""
 
-    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, dice: Rng, life: int) -> None:
+    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, rng: Rng, life: int) -> None:
         self.node = node
         self.policy = policy
-        self.rng = dice
+        self.rng = rng
         self.own_dc = ring[node].dc
         self.stamps = TimestampGenerator(WALL)
         self.placement = Placement(ring, dict(policy.factors))

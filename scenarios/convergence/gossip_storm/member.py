@@ -60,13 +60,13 @@ class Member:
     """A node's slot map and gossip state. It starts in generation `saved.life + 1`."""
 
     def __init__(
-        self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, spread: GossipConfig, dice: Rng
+        self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, spread: GossipConfig, rng: Rng
     ) -> None:
         self.slots = SlotMap(saved.claims)
         self._node = node
         self._generation = saved.life + 1
         self._config = spread
-        self._gossip = Gossip(node, nodes, self._generation, spread.policy, dice)
+        self._gossip = Gossip(node, nodes, self._generation, spread.policy, rng)
         self._boosted_until: Micros = 0
         self._gossip.step(GossipReceived(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
         for range_, claim in enumerate(saved.claims):

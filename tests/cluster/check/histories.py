@@ -74,34 +74,34 @@ def first_inexplicable(lines: list[HistoryLine], first: Value = None) -> int | N
     return None
 
 
-def random_history(dice: random.Random, operations: int, processes: int, values: list[str]) -> list[HistoryLine]:
+def random_history(rng: random.Random, operations: int, processes: int, values: list[str]) -> list[HistoryLine]:
     """Generate operations with arbitrary results. Most such histories are not linearizable, but many are."""
     lines: list[HistoryLine] = []
     open_: dict[int, tuple[str, tuple[Value, ...]]] = {}
     free, started, next_process = list(range(processes)), 0, processes
     while started < operations or open_:
         at_us = (len(lines) + 1) * 1_000
-        if free and started < operations and (not open_ or dice.random() < 0.55):
-            process = free.pop(dice.randrange(len(free)))
+        if free and started < operations and (not open_ or rng.random() < 0.55):
+            process = free.pop(rng.randrange(len(free)))
             started += 1
-            f = dice.choice(["read", "write", "cas"])
-            value: tuple[Value, ...] = tuple(dice.choice(values) for _ in range({"read": 0, "write": 1, "cas": 2}[f]))
+            f = rng.choice(["read", "write", "cas"])
+            value: tuple[Value, ...] = tuple(rng.choice(values) for _ in range({"read": 0, "write": 1, "cas": 2}[f]))
             open_[process] = (f, value)
             lines.append(HistoryLine(process, "invoke", f, "x", value, at_us, "n1"))
             continue
-        if started >= operations and dice.random() < 0.1:
+        if started >= operations and rng.random() < 0.1:
             break  # some never return
-        process = dice.choice(list(open_))
+        process = rng.choice(list(open_))
         f, asked = open_.pop(process)
-        kind = dice.choices(["ok", "fail", "info"], [8, 1, 1.5])[0]
-        seen = (dice.choice([*values, None]),) if f == "read" and kind == "ok" else asked
+        kind = rng.choices(["ok", "fail", "info"], [8, 1, 1.5])[0]
+        seen = (rng.choice([*values, None]),) if f == "read" and kind == "ok" else asked
         lines.append(HistoryLine(process, kind, f, "x", seen, at_us, "n1"))
         free.append(next_process if kind == "info" else process)
         next_process += kind == "info"
     return lines
 
 
-def with_distinct_writes(dice: random.Random, lines: list[HistoryLine]) -> list[HistoryLine]:
+def with_distinct_writes(rng: random.Random, lines: list[HistoryLine]) -> list[HistoryLine]:
     """Rewrite the history so that written values are distinct and reads return a recent one."""
     written: list[Value] = [None]
     asked: dict[int, tuple[Value, ...]] = {}
@@ -109,10 +109,10 @@ def with_distinct_writes(dice: random.Random, lines: list[HistoryLine]) -> list[
     for line in lines:
         if line.kind == "invoke" and line.f != "read":
             new = f"v{len(written)}"
-            asked[line.process] = (dice.choice(written[-4:]), new) if line.f == "cas" else (new,)
+            asked[line.process] = (rng.choice(written[-4:]), new) if line.f == "cas" else (new,)
             written.append(new)
         seen = line.f == "read" and line.kind == "ok"
-        value = (dice.choice(written[-4:]),) if seen else asked.get(line.process, ()) if line.f != "read" else ()
+        value = (rng.choice(written[-4:]),) if seen else asked.get(line.process, ()) if line.f != "read" else ()
         changed.append(HistoryLine(line.process, line.kind, line.f, line.key, value, line.at_us, line.node))
     return changed
 
@@ -120,16 +120,16 @@ def with_distinct_writes(dice: random.Random, lines: list[HistoryLine]) -> list[
 @st.composite
 def small_histories(draw: Any) -> list[HistoryLine]:
     """Up to nine operations of up to four processes over up to three values."""
-    dice = random.Random(draw(st.integers(0, 2**32)))
+    rng = random.Random(draw(st.integers(0, 2**32)))
     values = ["a", "b", "c"][: draw(st.integers(1, 3))]
-    return random_history(dice, draw(st.integers(2, 9)), draw(st.integers(2, 4)), values)
+    return random_history(rng, draw(st.integers(2, 9)), draw(st.integers(2, 4)), values)
 
 
 class CorrectRegisters:
     """Correct registers. `values` limits the distinct values and disables CAS; by default every value is unique."""
 
     def __init__(self, seed: int, clients: int, keys: int, unknown: float = 0.0, values: int = 0) -> None:
-        self.dice, self.unknown, self.keys, self.values = random.Random(seed), unknown, keys, values
+        self.rng, self.unknown, self.keys, self.values = random.Random(seed), unknown, keys, values
         self.lines: list[HistoryLine] = []
         self.now = 0
         self._store: dict[str, Value] = {}
@@ -143,25 +143,25 @@ class CorrectRegisters:
         returned = 0
         while returned < operations:
             self.now += 250
-            if self._free and (not self._busy or self.dice.random() < 0.55):
+            if self._free and (not self._busy or self.rng.random() < 0.55):
                 self._begin()
                 continue
-            operation = self.dice.choice(self._busy)
+            operation = self.rng.choice(self._busy)
             if operation[4] is not None:
                 self._return(operation)
                 returned += 1
-            elif self.dice.random() < self.unknown:
+            elif self.rng.random() < self.unknown:
                 self._set_adrift(operation)
                 returned += 1
             else:
                 self._take_effect(operation)
-            if self._adrift and self.dice.random() < 0.3:
+            if self._adrift and self.rng.random() < 0.3:
                 self._take_effect(self._adrift.pop())
         return self.lines
 
     def _begin(self) -> None:
-        process = self._free.pop(self.dice.randrange(len(self._free)))
-        key, draw = f"k{self.dice.randrange(self.keys)}", self.dice.random()
+        process = self._free.pop(self.rng.randrange(len(self._free)))
+        key, draw = f"k{self.rng.randrange(self.keys)}", self.rng.random()
         self._written += 1
         new = f"v{self._written % self.values if self.values else self._written}"
         f = "read" if draw < 0.45 else "write" if draw < 0.8 or self.values else "cas"
@@ -190,7 +190,7 @@ class CorrectRegisters:
         self._line(operation[0], "info", operation[1], operation[2], operation[3])
         self._free.append(self._next_process)
         self._next_process += 1
-        if self.dice.random() < 0.7:
+        if self.rng.random() < 0.7:
             self._adrift.append(operation)
 
     def _line(self, process: int, kind: str, f: str, key: str, value: tuple[Value, ...]) -> None:
@@ -198,16 +198,16 @@ class CorrectRegisters:
 
 
 def concurrent_history(
-    dice: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]
+    rng: random.Random, operations: int, shares: tuple[float, float, float], values: list[str]
 ) -> list[HistoryLine]:
     """Generate fully concurrent operations on one correct register. `shares` weights read, write and CAS."""
     state: Value = None
     begun: list[HistoryLine] = []
     ended: list[HistoryLine] = []
     for process in range(operations):
-        f = dice.choices(["read", "write", "cas"], shares)[0]
-        new = dice.choice(values) if values else f"u{process}"
-        expect = state if dice.random() < 0.6 else dice.choice(values or ["?"])
+        f = rng.choices(["read", "write", "cas"], shares)[0]
+        new = rng.choice(values) if values else f"u{process}"
+        expect = state if rng.random() < 0.6 else rng.choice(values or ["?"])
         value: tuple[Value, ...] = {"read": (), "write": (new,), "cas": (expect, new)}[f]
         begun.append(HistoryLine(process, "invoke", f, "x", value, 0, "n1"))
         refused = f == "cas" and expect != state
@@ -215,6 +215,6 @@ def concurrent_history(
             state = new
         seen = (state,) if f == "read" else value
         ended.append(HistoryLine(process, "fail" if refused else "ok", f, "x", seen, 1_000, "n1"))
-    dice.shuffle(begun)
-    dice.shuffle(ended)
+    rng.shuffle(begun)
+    rng.shuffle(ended)
     return begun + ended

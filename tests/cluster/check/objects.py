@@ -96,10 +96,8 @@ EVERYTHING = "get get put append append append cas delete"
 class Store:
     """Generates one key's history from a store that is correct except for occasional stale reads."""
 
-    def __init__(
-        self, dice: random.Random, empty: Any, lies: float, fs: str = EVERYTHING, repeats: float = 0.5
-    ) -> None:
-        self.dice, self.empty, self.lies, self.fs, self.repeats = dice, empty, lies, fs.split(), repeats
+    def __init__(self, rng: random.Random, empty: Any, lies: float, fs: str = EVERYTHING, repeats: float = 0.5) -> None:
+        self.rng, self.empty, self.lies, self.fs, self.repeats = rng, empty, lies, fs.split(), repeats
         self.state = empty
         self.records: list[Record] = []
         self._past: list[Any] = [None]
@@ -112,13 +110,13 @@ class Store:
         self._free, self._processes = list(range(processes)), processes
         started = 0
         while started < operations or self._busy:
-            if self._free and started < operations and (not self._busy or self.dice.random() < 0.5):
+            if self._free and started < operations and (not self._busy or self.rng.random() < 0.5):
                 self._begin()
                 started += 1
                 continue
-            operation = self.dice.choice(self._busy)
-            if operation[3] is None and self.dice.random() < unknown:
-                self._return(operation, "info", operation[2], effect=self.dice.random() < 0.5)
+            operation = self.rng.choice(self._busy)
+            if operation[3] is None and self.rng.random() < unknown:
+                self._return(operation, "info", operation[2], effect=self.rng.random() < 0.5)
             elif operation[3] is None:
                 self._take_effect(operation)
             else:
@@ -126,12 +124,12 @@ class Store:
         return [{**record, "key": key} for record in self.records] if key is not None else self.records
 
     def _begin(self) -> None:
-        process = self._free.pop(self.dice.randrange(len(self._free)))
-        f = self.dice.choice(self.fs)
+        process = self._free.pop(self.rng.randrange(len(self._free)))
+        f = self.rng.choice(self.fs)
         self._pieces += 1
         piece: Any = f"<{self._pieces}>" if isinstance(self.empty, str) else self._pieces
         new = piece if isinstance(self.empty, str) else [piece]
-        whole = self.dice.choice(self._past) or new if self.dice.random() < self.repeats else new
+        whole = self.rng.choice(self._past) or new if self.rng.random() < self.repeats else new
         value = {"get": None, "delete": None, "append": piece, "put": whole, "cas": [self.state or None, whole]}[f]
         self._busy.append([process, f, value, None])
         self.records.append({"type": "invoke", "process": process, "f": f, "value": value})
@@ -140,8 +138,8 @@ class Store:
         _, f, value, _ = operation
         if f == "get":
             self._past.append(self.state or None)
-            lie = self.dice.random() < self.lies
-            operation[3] = ("ok", self.dice.choice(self._past) if lie else self.state or None)
+            lie = self.rng.random() < self.lies
+            operation[3] = ("ok", self.rng.choice(self._past) if lie else self.state or None)
             return
         try:
             self.state = applied(self.state, f, value, self.empty)

@@ -22,8 +22,8 @@ def looked(lines: list[HistoryLine]) -> bool:
 
 
 def drawn(seed: int) -> list[HistoryLine]:
-    dice = random.Random(seed)
-    return with_distinct_writes(dice, random_history(dice, dice.randrange(2, 9), dice.randrange(2, 5), ["a"]))
+    rng = random.Random(seed)
+    return with_distinct_writes(rng, random_history(rng, rng.randrange(2, 9), rng.randrange(2, 5), ["a"]))
 
 
 def test_fast_path_matches_brute_force() -> None:

@@ -83,17 +83,17 @@ def test_registers_match_brute_force(lines: list[HistoryLine]) -> None:
 def test_wider_register_histories_match_brute_force(who: str, seeds: int) -> None:
     found = 0
     for seed in range(seeds):
-        dice = random.Random(seed)
-        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        rng = random.Random(seed)
+        lines = random_history(rng, rng.randrange(4, 13), rng.randrange(3, 7), list("abc")[: rng.randrange(1, 4)])
         expected = histories.first_inexplicable(lines)
         found += expected is not None
         assert places(judged(lines)) == ([expected // 1_000] if expected else []), seed
     assert seeds // 10 < found < seeds * 9 // 10, "both verdicts occur"
 
 
-def scattered_objects(dice: random.Random) -> tuple[list[Record], Any]:
-    empty: Any = dice.choice(["", []])
-    return Store(dice, empty, dice.choice([0, 0.3, 0.6])).run(dice.randrange(3, 10), dice.randrange(2, 5)), empty
+def scattered_objects(rng: random.Random) -> tuple[list[Record], Any]:
+    empty: Any = rng.choice(["", []])
+    return Store(rng, empty, rng.choice([0, 0.3, 0.6])).run(rng.randrange(3, 10), rng.randrange(2, 5)), empty
 
 
 @settings(max_examples=scaled_examples(400), deadline=None)
@@ -328,9 +328,9 @@ def test_excerpts_cause_no_false_verdict(size: int, monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(linearizations, "_SLICE_STEPS", 1)
     monkeypatch.setattr(excerpt, "_NEARBY", 2 * size)
     for seed in range(202_000, 202_000 + seeds):
-        dice = random.Random(seed)
-        values = list("abc")[: dice.randrange(1, 4)]
-        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(2, 5), values)
+        rng = random.Random(seed)
+        values = list("abc")[: rng.randrange(1, 4)]
+        lines = random_history(rng, rng.randrange(4, 13), rng.randrange(2, 5), values)
         assert bool(judged(lines).findings) == (histories.first_inexplicable(lines) is not None), seed
 
 
@@ -378,8 +378,8 @@ def test_hard_register_falls_back_to_search(monkeypatch: pytest.MonkeyPatch) -> 
     monkeypatch.setattr(burst, "BUDGET_STEPS", 1)
     searched = 0
     for seed in range(300):
-        dice = random.Random(seed)
-        lines = random_history(dice, 12, 6, list("ab"))
+        rng = random.Random(seed)
+        lines = random_history(rng, 12, 6, list("ab"))
         expected = histories.first_inexplicable(lines)
         cases = [judging.KeyChecker("x", build_operations(entries(lines)).by_key['"x"'], grows=False)]
         judging._run_round_robin(cases, 10_000, lambda: False)

@@ -74,9 +74,9 @@ def expected(lines: list[HistoryLine], values: list[str]) -> tuple[str, Any]:
 def test_registers_match_brute_force_for_any_initial_value(who: str, seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
     for seed in range(seeds):
-        dice = random.Random(seed)
-        values = list("abc")[: dice.randrange(1, 4)]
-        lines = random_history(dice, dice.randrange(2, 9), dice.randrange(2, 5), values)
+        rng = random.Random(seed)
+        values = list("abc")[: rng.randrange(1, 4)]
+        lines = random_history(rng, rng.randrange(2, 9), rng.randrange(2, 5), values)
         verdict, detail = expected(lines, values)
         judgement = unstated(lines)
         assert judgement.verdict == verdict, seed
@@ -103,12 +103,12 @@ def beginnings(records: list[objects.Record], empty: Any) -> list[Any]:
 def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) -> None:
     verdicts = {"linearizable": 0, "unknown": 0, "not-linearizable": 0}
     for seed in range(seeds):
-        dice = random.Random(seed)
-        empty: Any = dice.choice(["", []])
-        store = Store(dice, empty, dice.choice([0, 0.3]))
-        if dice.random() < 0.6:
+        rng = random.Random(seed)
+        empty: Any = rng.choice(["", []])
+        store = Store(rng, empty, rng.choice([0, 0.3]))
+        if rng.random() < 0.6:
             store.state = "<0>" if isinstance(empty, str) else [0]
-        records = store.run(dice.randrange(2, 8), dice.randrange(2, 4))
+        records = store.run(rng.randrange(2, 8), rng.randrange(2, 4))
         judgement = check_history(build_operations(read(objects.text(records))), initial=UNSTATED)
         firsts = beginnings(records, empty)
         if objects.linearizable(records, empty):
@@ -133,11 +133,9 @@ def test_appendable_objects_match_brute_force_for_any_initial_value(seeds: int) 
 def test_witness_proves_its_violation_from_its_initial_value(seeds: int) -> None:
     found = 0
     for seed in range(seeds):
-        dice = random.Random(seed)
+        rng = random.Random(seed)
         operations = build_operations(
-            entries(
-                random_history(dice, dice.randrange(2, 12), dice.randrange(2, 6), list("abc")[: dice.randrange(1, 4)])
-            )
+            entries(random_history(rng, rng.randrange(2, 12), rng.randrange(2, 6), list("abc")[: rng.randrange(1, 4)]))
         )
         for finding in check_history(operations, initial=UNSTATED).findings:
             assert proves(build_witness(finding, operations.by_key[finding.key])), seed

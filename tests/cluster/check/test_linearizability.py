@@ -225,8 +225,8 @@ def test_wider_histories_match_brute_force_with_any_strategy(room: int | None, s
     """The histories are fixed, because few of them expose a subtle bug."""
     verdicts = {"ok": 0, "violated": 0}
     for seed in range(seeds):
-        dice = random.Random(seed)
-        lines = random_history(dice, dice.randrange(4, 13), dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        rng = random.Random(seed)
+        lines = random_history(rng, rng.randrange(4, 13), rng.randrange(3, 7), list("abc")[: rng.randrange(1, 4)])
         checker = check(lines)
         verdicts[checker.state] += 1
         expected = first_inexplicable(lines)

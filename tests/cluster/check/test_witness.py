@@ -121,8 +121,8 @@ def proves(found: Witness) -> bool:
 def test_witness_is_non_linearizable_by_itself(seeds: int) -> None:
     sizes = []
     for seed in range(seeds):
-        dice = random.Random(seed)
-        lines = random_history(dice, 30, dice.randrange(3, 7), list("abc")[: dice.randrange(1, 4)])
+        rng = random.Random(seed)
+        lines = random_history(rng, 30, rng.randrange(3, 7), list("abc")[: rng.randrange(1, 4)])
         found = first_witness(entries(lines))
         if found is not None:
             assert proves(found), seed

@@ -59,9 +59,9 @@ class Lab:
 
     def start(self, name: NodeId, generation: int = 1) -> None:
         hard = self.hard.get(name, HardState())
-        dice = random.Random(f"{name}/{generation}")
+        rng = random.Random(f"{name}/{generation}")
         self.replicas[name] = Replica(
-            name, self.names, self.voters, self.policy, dice, generation, hard, tuple(self.entries[name])
+            name, self.names, self.voters, self.policy, rng, generation, hard, tuple(self.entries[name])
         )
 
     def handle(self, name: NodeId, input: ReplicaInput) -> None:

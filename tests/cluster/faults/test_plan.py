@@ -71,9 +71,9 @@ def test_plan_round_trips(leases: list[FaultPlan]) -> None:
 
 
 @given(plans(), st.randoms(use_true_random=False))
-def test_composition_is_order_independent(leases: list[FaultPlan], dice: random.Random) -> None:
+def test_composition_is_order_independent(leases: list[FaultPlan], rng: random.Random) -> None:
     shuffled = list(leases)
-    dice.shuffle(shuffled)
+    rng.shuffle(shuffled)
     one, other = compose(leases), compose(shuffled)
     assert [(a.source, a.target, a.cut, a.delay_us, a.jitter_us, a.bytes_per_s) for a in one.links] == [
         (b.source, b.target, b.cut, b.delay_us, b.jitter_us, b.bytes_per_s) for b in other.links
@@ -147,9 +147,9 @@ def test_partition_drops_everything_and_is_attributed() -> None:
 
 
 def test_loss_and_duplication_match_their_probabilities() -> None:
-    dice = random.Random(2)
+    rng = random.Random(2)
     fault = LinkFault("n1", "n2", loss=0.2, duplicate=0.5, lease=3)
-    copies = [len(decide(fault, 100, dice).delays_us) for _ in range(20_000)]
+    copies = [len(decide(fault, 100, rng).delays_us) for _ in range(20_000)]
     # 20 % are lost, and half of the rest are duplicated. Six sigma for this many samples is under 0.02.
     assert copies.count(0) / len(copies) == pytest.approx(0.2, abs=0.02)
     assert copies.count(2) / len(copies) == pytest.approx(0.4, abs=0.02)

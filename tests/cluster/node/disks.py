@@ -101,17 +101,17 @@ KINDS: Final = (
 )
 
 
-def damage(folder: Path, kind: str, dice: random.Random) -> None:
+def damage(folder: Path, kind: str, rng: random.Random) -> None:
     """Apply damage of type `kind` to one of the node's files."""
-    path = dice.choice(sorted(folder.iterdir()))
+    path = rng.choice(sorted(folder.iterdir()))
     data = path.read_bytes()
-    at = dice.randrange(len(data.rstrip(b"\x00")))
-    length = min(dice.choice((1, 40, 512, 4_096)), len(data) - at)
+    at = rng.randrange(len(data.rstrip(b"\x00")))
+    length = min(rng.choice((1, 40, 512, 4_096)), len(data) - at)
     match kind:
         case "cut":
-            path.write_bytes(data[: dice.randrange(len(data))])
+            path.write_bytes(data[: rng.randrange(len(data))])
         case "flip":
-            path.write_bytes(data[:at] + bytes([data[at] ^ 1 << dice.randrange(8)]) + data[at + 1 :])
+            path.write_bytes(data[:at] + bytes([data[at] ^ 1 << rng.randrange(8)]) + data[at + 1 :])
         case "zero to the end":
             zero_from(path, at)
         case "zero a piece":
@@ -122,14 +122,14 @@ def damage(folder: Path, kind: str, dice: random.Random) -> None:
             path.write_bytes(data[:at] + data[at + length :])
         case "end at a record":
             path = segment_files.list_segments(folder)[-1]
-            zero_from(path, dice.choice(record_offsets(path)))
+            zero_from(path, rng.choice(record_offsets(path)))
         case "remove":
             path.unlink()
         case "swap":
-            _swap(path, dice.choice(sorted(folder.iterdir())))
+            _swap(path, rng.choice(sorted(folder.iterdir())))
         case "swap with another node":
             _swap(
-                path, dice.choice([each / path.name for each in folder.parent.iterdir() if (each / path.name).exists()])
+                path, rng.choice([each / path.name for each in folder.parent.iterdir() if (each / path.name).exists()])
             )
 
 

@@ -195,10 +195,10 @@ def test_damaged_log_is_a_prefix_or_is_rejected(data: Path, seeds: range) -> Non
     whole, outcomes = disks.contents(data), Counter[str]()
     assert red(after("nothing", data)) == ""
     for seed in seeds:
-        dice = random.Random(seed)
-        kind, nodes = dice.choice(disks.KINDS), dice.sample(NODES, dice.choice((1, 2, 3)))
+        rng = random.Random(seed)
+        kind, nodes = rng.choice(disks.KINDS), rng.sample(NODES, rng.choice((1, 2, 3)))
         for node in nodes:
-            disks.damage(data / node, kind, dice)
+            disks.damage(data / node, kind, rng)
         held = after(f"seed {seed}: {kind} in {nodes}", data)
         if len(held) < len(NODES):
             outcomes["refused"] += 1

@@ -21,7 +21,7 @@ class Members:
 
     def __init__(self, count: int, toggles: dict[str, str], seed: int = 1, make: Make = Member) -> None:
         self.names, self.spread, self.now = node_names(count), build_gossip_config(toggles, 1.0), 0
-        self._dice, self._make = random.Random(seed), make
+        self._rng, self._make = random.Random(seed), make
         self.sent = 0
         saved = SavedState(0, tuple(Claim(0, name) for name in self.names))
         self.nodes = {name: self._member(name, saved) for name in self.names}
@@ -29,7 +29,7 @@ class Members:
         self._epoch = 0
 
     def _member(self, name: str, saved: SavedState) -> Member:
-        return self._make(name, self.names, saved, self.spread, random.Random(self._dice.randrange(1 << 30)))
+        return self._make(name, self.names, saved, self.spread, random.Random(self._rng.randrange(1 << 30)))
 
     def restart(self, name: str) -> None:
         """Restart a node from its saved state."""

@@ -31,11 +31,11 @@ def test_merge_tolerates_reordering_and_duplicates(kind: Any, play: list[Step]) 
 
 
 @pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.given(play=TRACES, dice=st.randoms(use_true_random=False))
-def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], dice: Any) -> None:
+@hypothesis.given(play=TRACES, rng=st.randoms(use_true_random=False))
+def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], rng: Any) -> None:
     found = list(states(kind(), play))
-    again = [*found, *dice.choices(found, k=5)]
-    dice.shuffle(again)
+    again = [*found, *rng.choices(found, k=5)]
+    rng.shuffle(again)
     assert merged(found) == merged(again)
     taken = sum(max(state.taken.get(replica, 0) for state in found) for replica in REPLICAS)
     assert sum(merged(found).taken.values()) == taken

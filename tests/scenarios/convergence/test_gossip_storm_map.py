@@ -28,9 +28,9 @@ def after(news: list[tuple[int, Claim]], kind: type[SlotMap] = SlotMap) -> tuple
 
 
 @given(st.lists(heard), st.randoms(use_true_random=False))
-def test_same_claims_produce_the_same_map(news: list[tuple[int, Claim]], dice) -> None:
-    again = [*news, *dice.sample(news, len(news) // 2)]
-    dice.shuffle(again)
+def test_same_claims_produce_the_same_map(news: list[tuple[int, Claim]], rng) -> None:
+    again = [*news, *rng.sample(news, len(news) // 2)]
+    rng.shuffle(again)
     assert after(again) == after(news)
 
 
@@ -122,8 +122,8 @@ class Forgets(Member):
 class Silent(Member):
     """Does not republish its ranges after a restart, so nodes that were down never learn of them."""
 
-    def __init__(self, node, nodes, saved, spread, dice) -> None:
-        super().__init__(node, nodes, SavedState(saved.life, FOUNDED), spread, dice)
+    def __init__(self, node, nodes, saved, spread, rng) -> None:
+        super().__init__(node, nodes, SavedState(saved.life, FOUNDED), spread, rng)
         for range_, claim in enumerate(saved.claims):
             self.slots.apply_claim(range_, claim)
 

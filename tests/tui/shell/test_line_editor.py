@@ -100,12 +100,12 @@ class Dialog(App[None]):
 async def test_editing_keys_match_textual_input() -> None:
     """Only dialogs support selection and clipboard keys."""
     actions = {key: binding.action for binding in Input.BINDINGS for key in binding.key.split(",")}  # type: ignore[union-attr]
-    dice = random.Random(7)
+    rng = random.Random(7)
     async with Dialog().run_test() as pilot:
         theirs = pilot.app.query_one(Input)
         for _ in range(200):
             theirs.value = ""
-            keys = [*"ab", "space", *"cd", *dice.choices([*MOVES, *ERASES, *"abcde", *["space"] * 4], k=12)]
+            keys = [*"ab", "space", *"cd", *rng.choices([*MOVES, *ERASES, *"abcde", *["space"] * 4], k=12)]
             for key in keys:
                 if key in actions:
                     getattr(theirs, f"action_{actions[key]}")()

@@ -31,10 +31,10 @@ VALUES = (
 ENDS = ("", "\n", "\n\n", "\r\n", " ", ",", "}", " // a remark")
 
 
-def changed(line: str, dice: random.Random) -> str:
+def changed(line: str, rng: random.Random) -> str:
     """Return the record unchanged, with an extra field, or with a corrupted character."""
-    value = dice.choice(VALUES)
-    match dice.randrange(5):
+    value = rng.choice(VALUES)
+    match rng.randrange(5):
         case 0:
             return f'{line[:-1]},"time":{value}}}'
         case 1:
@@ -42,8 +42,8 @@ def changed(line: str, dice: random.Random) -> str:
         case 2:
             return line.replace('"value":', f'"value":{value} , "node":')
         case 3:
-            at = dice.randrange(len(line))
-            return line[:at] + dice.choice('":,{}[] \t\r#/x\\') + line[at + 1 :]
+            at = rng.randrange(len(line))
+            return line[:at] + rng.choice('":,{}[] \t\r#/x\\') + line[at + 1 :]
     return line
 
 
@@ -65,10 +65,10 @@ def test_duplicate_field_is_rejected_even_if_another_record_lacks_it() -> None:
 
 
 def test_fast_path_matches_general_parser(monkeypatch: pytest.MonkeyPatch) -> None:
-    dice = random.Random(15)
+    rng = random.Random(15)
     lines = generate_history(HistorySpec("", 200, 4, 2, REGISTER_OPERATIONS, unknown=0.1), 1).splitlines()
-    texts = [changed(dice.choice(lines), dice) + dice.choice(ENDS) for _ in range(3_000)]
-    texts += ["\n".join((*lines[:4], changed(lines[4], dice), *lines[5:7])) for _ in range(1_000)]
+    texts = [changed(rng.choice(lines), rng) + rng.choice(ENDS) for _ in range(3_000)]
+    texts += ["\n".join((*lines[:4], changed(lines[4], rng), *lines[5:7])) for _ in range(1_000)]
     quick = [read(text) for text in texts]
     monkeypatch.setattr(jsonl, "_decode_single_line", lambda _line: None)
     monkeypatch.setattr(jsonl, "parse_uniform_prefix", nothing_alike)

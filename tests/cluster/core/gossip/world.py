@@ -28,7 +28,7 @@ class World:
         seeds: Iterable[NodeId] = (),
     ) -> None:
         self.names = [f"n{number}" for number in range(1, count + 1)]
-        self.policy, self.dice, self.now = policy, random.Random(seed), 0
+        self.policy, self.rng, self.now = policy, random.Random(seed), 0
         self.members, self.seeds = members or {}, tuple(seeds)
         self.loss, self.duplicate, self.delay_us = loss, duplicate, delay_us
         self.sides: list[set[NodeId]] = []  # a partition: messages pass only within a side
@@ -41,8 +41,8 @@ class World:
 
     def _machine(self, name: NodeId, generation: int) -> Gossip:
         members = self.members.get(name, self.names)
-        dice = random.Random(self.dice.randrange(1 << 30))
-        return Gossip(name, members, generation, self.policy, dice, self.seeds)
+        rng = random.Random(self.rng.randrange(1 << 30))
+        return Gossip(name, members, generation, self.policy, rng, self.seeds)
 
     def restart(self, name: NodeId, generation: int) -> None:
         """Restart the node with empty state."""
@@ -94,11 +94,11 @@ class World:
         return (self.now - began) / self.policy.interval_us
 
     def _send(self, sender: NodeId, target: NodeId, message: GossipMessage) -> None:
-        if target not in self.nodes or self._is_cut(sender, target) or self.dice.random() < self.loss:
+        if target not in self.nodes or self._is_cut(sender, target) or self.rng.random() < self.loss:
             return
-        for _ in range(2 if self.dice.random() < self.duplicate else 1):
+        for _ in range(2 if self.rng.random() < self.duplicate else 1):
             self._sent += 1
-            arrival = self.now + self.dice.randint(*self.delay_us)
+            arrival = self.now + self.rng.randint(*self.delay_us)
             heapq.heappush(self._wire, (arrival, self._sent, sender, target, message))
 
     def _is_cut(self, one: NodeId, other: NodeId) -> bool:

@@ -48,15 +48,15 @@ def applied(*commands: Command) -> Store:
 
 def mixture(seed: int, count: int) -> Iterator[bytes]:
     """Generate `count` entries that cover every command, including failing and malformed ones."""
-    dice = random.Random(seed)
+    rng = random.Random(seed)
     time_us = 0
     opened: list[int] = []  # indexes of entries that opened a lease or a session
     for index in range(1, count + 1):
-        time_us += dice.randrange(SECOND)
-        key, value = f"k{dice.randrange(20)}", str(index)
-        lease = dice.choice(opened[-8:]) if opened and dice.random() < 0.5 else 0
+        time_us += rng.randrange(SECOND)
+        key, value = f"k{rng.randrange(20)}", str(index)
+        lease = rng.choice(opened[-8:]) if opened and rng.random() < 0.5 else 0
         command: Command
-        match dice.randrange(12):
+        match rng.randrange(12):
             case 0 | 1 | 2:
                 command = Put(key, value, lease)
             case 3:
@@ -64,20 +64,20 @@ def mixture(seed: int, count: int) -> Iterator[bytes]:
             case 4:
                 command = DeleteRange(key, key + "~")
             case 5:
-                command = Cas(key, dice.choice([None, str(index - 1)]), value)
+                command = Cas(key, rng.choice([None, str(index - 1)]), value)
             case 6:
                 branch = (Put(key, value), Delete("a"), Range("", None, 5, max(0, index - 5)))
-                command = Txn((Compare(key, "version", ">", dice.randrange(3)),), branch, (Put("a", value, lease),))
-            case 7 if dice.random() < 0.2:
-                command = Compact(dice.randrange(index))
+                command = Txn((Compare(key, "version", ">", rng.randrange(3)),), branch, (Put("a", value, lease),))
+            case 7 if rng.random() < 0.2:
+                command = Compact(rng.randrange(index))
             case 8:
-                command = Stamped(time_us, Grant(dice.randrange(1, 200) * SECOND))
+                command = Stamped(time_us, Grant(rng.randrange(1, 200) * SECOND))
                 opened.append(index)
             case 9:
-                command = Stamped(time_us, dice.choice([KeepAlive, Revoke])(lease))
+                command = Stamped(time_us, rng.choice([KeepAlive, Revoke])(lease))
             case 10:
                 command = Stamped(time_us, OpenSession())
                 opened.append(index)
             case _:
-                command = Stamped(time_us, InSession(lease, dice.randrange(5, 8), 5, Put(key, value)))
-        yield encode_write(command) if dice.random() < 0.97 else b"\xc1" + value.encode()
+                command = Stamped(time_us, InSession(lease, rng.randrange(5, 8), 5, Put(key, value)))
+        yield encode_write(command) if rng.random() < 0.97 else b"\xc1" + value.encode()

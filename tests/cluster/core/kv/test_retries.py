@@ -33,7 +33,7 @@ class World:
     """A store behind a network that loses requests and responses."""
 
     def __init__(self, policy: ClientPolicy, seed: int, loss: float = 0.3) -> None:
-        self.dice, self.loss, self.store = random.Random(seed), loss, Store()
+        self.rng, self.loss, self.store = random.Random(seed), loss, Store()
         self.clients = [Client(process, policy) for process in range(CLIENTS)]
         self.lines: list[HistoryLine] = []
         self.values = self.at_us = 0
@@ -43,7 +43,7 @@ class World:
             if client.retries.needs_session:
                 assert client.retries.handle_open_reply(self.apply(client.retries.open_session_request()))
         for _ in range(STEPS):
-            client = self.dice.choice(self.clients)
+            client = self.rng.choice(self.clients)
             if client.asked is None:
                 self.begin(client)
             else:
@@ -54,7 +54,7 @@ class World:
         return self.store.apply(self.store.applied + 1, 1, 1, encode_write(write))
 
     def begin(self, client: Client) -> None:
-        luck = self.dice.random()
+        luck = self.rng.random()
         self.values += 1
         if luck < 0.5:
             client.asked = Get("k")
@@ -73,7 +73,7 @@ class World:
             return self.tell(client, "ok", client.seen)
         assert client.wish is not None
         client.attempt += 1
-        lost = self.dice.random()
+        lost = self.rng.random()
         if lost >= self.loss / 2:
             reply = self.apply(client.retries.build_request(client.wish))
             if lost >= self.loss:

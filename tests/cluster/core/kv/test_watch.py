@@ -164,7 +164,7 @@ def test_number_of_watches_is_bounded() -> None:
 
 
 def test_each_change_is_delivered_exactly_once_at_any_pace() -> None:
-    dice = random.Random(3)
+    rng = random.Random(3)
     store, watches = Store(), Watches()
     told: dict[int, list[KeyValue]] = {}
     spans = {1: span.of_key("k1"), 2: span.of_prefix("k"), 3: ("k2", "k4"), 4: ("", None)}
@@ -172,12 +172,10 @@ def test_each_change_is_delivered_exactly_once_at_any_pace() -> None:
         told[token] = []
         watches.open(token, Watch(first, end), store)
     for _ in range(300):
-        done(
-            store, *(Put(f"k{dice.randrange(6)}", str(dice.random())) for _ in range(dice.randrange(40))), Delete("k3")
-        )
+        done(store, *(Put(f"k{rng.randrange(6)}", str(rng.random())) for _ in range(rng.randrange(40))), Delete("k3"))
         for notice in watches.advance(store):
             told[notice.token] += changes([notice])
-            if dice.random() < 0.9:
+            if rng.random() < 0.9:
                 watches.acknowledge(notice.token, 1)
             else:
                 watches.acknowledge(notice.token, 2)

@@ -114,13 +114,13 @@ class World:
         self,
         count: int,
         policy: RaftPolicy,
-        dice: dict[NodeId, Rng],
+        rng: dict[NodeId, Rng],
         watchers: Sequence[Watcher] = (),
         founders: int = 0,
     ) -> None:
         self.voters = [f"n{number}" for number in range(1, count + 1)]
         self.founders = self.voters[: founders or count]
-        self.policy, self.dice, self.watchers = policy, dice, watchers
+        self.policy, self.rng, self.watchers = policy, rng, watchers
         self.now: Micros = 0
         self.members = {node: Member() for node in self.voters}
         self.links: dict[Link, deque[RaftMessage]] = {
@@ -150,7 +150,7 @@ class World:
             node,
             self.founders,
             self.policy,
-            self.dice[node],
+            self.rng[node],
             hard=disk.hard,
             entries=tuple(disk.entries),
             snapshot=disk.snapshot,

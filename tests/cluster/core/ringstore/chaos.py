@@ -53,15 +53,15 @@ class Client:
 
     def __init__(self, chaos: Chaos, number: int) -> None:
         self.chaos, self.number = chaos, number
-        self.dice = SeededRng(chaos.world.seed, "client", number)
+        self.rng = SeededRng(chaos.world.seed, "client", number)
         self.last = 0
 
     def next(self) -> None:
         world = self.chaos.world
         if world.now > self.chaos.ends:
             return
-        key = f"k{self.dice.randrange(self.chaos.keys)}"
-        if self.dice.chance(0.4):
+        key = f"k{self.rng.randrange(self.chaos.keys)}"
+        if self.rng.chance(0.4):
             stamp = self.stamp()
             value = f"{self.number}.{stamp}"
             self.chaos.made[value] = ClientWrite(world.now, stamp)
@@ -99,10 +99,10 @@ class Client:
         self.chaos.world.ask(self.node(), Read(key, self.chaos.read_level), heard)
 
     def pause(self) -> None:
-        self.chaos.world.at(self.chaos.world.now + self.dice.between(1, 20) * MS, self.next)
+        self.chaos.world.at(self.chaos.world.now + self.rng.between(1, 20) * MS, self.next)
 
     def node(self) -> str:
-        return self.dice.choice(tuple(self.chaos.world.processes))
+        return self.rng.choice(tuple(self.chaos.world.processes))
 
 
 class Chaos:
@@ -127,7 +127,7 @@ class Chaos:
         self.world = World(seed, Policy(ringstore=policy), members(nodes))
         if slow_disks:
             self.world.disk_us = SLOW_DISK_US
-        self.dice = SeededRng(seed, "chaos")
+        self.rng = SeededRng(seed, "chaos")
         self.newest_acked: dict[str, Cell] = {}
         self.newest_seen: dict[str, Cell] = {}
         self.replaced: dict[str, set[str | None]] = {}  # key -> values that a later read found replaced
@@ -143,7 +143,7 @@ class Chaos:
         for number in range(CLIENTS):
             Client(self, number).next()
         while world.now < self.ends:
-            world.run_ms(self.dice.between(100, 900))
+            world.run_ms(self.rng.between(100, 900))
             self.inject_fault()
         world.cut.clear()
         for process in world.processes.values():
@@ -158,14 +158,14 @@ class Chaos:
     def inject_fault(self) -> None:
         """Change one process or link at random. Most faults are healed again soon."""
         world = self.world
-        process = self.dice.choice(tuple(world.processes.values()))
+        process = self.rng.choice(tuple(world.processes.values()))
         if process.node is None:
             process.start()
         elif process.paused_at is not None:
             process.resume()
         else:
-            other = self.dice.choice([name for name in world.processes if name != process.name])
-            match self.dice.randrange(16):
+            other = self.rng.choice([name for name in world.processes if name != process.name])
+            match self.rng.randrange(16):
                 case 0 | 1:
                     process.kill()
                 case 2 | 3 | 4 | 5 | 6 | 7:

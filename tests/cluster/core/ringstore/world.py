@@ -86,11 +86,11 @@ class Process:
         world = self.world
         world.traces.append((world.now, self.name, "started", {}))
         self.disk.lives += 1
-        dice = SeededRng(world.seed, self.name, self.disk.lives)
+        rng = SeededRng(world.seed, self.name, self.disk.lives)
         rows, hints = list(self.disk.rows.items()), dict(self.disk.hints)
         ring = {**world.ring, **self.disk.ring}
         seeds = world.seeds if self.disk.lives > 1 else None
-        self.node = RingStoreNode(self.name, ring, world.policy, dice, self.disk.lives, rows, hints, seeds)
+        self.node = RingStoreNode(self.name, ring, world.policy, rng, self.disk.lives, rows, hints, seeds)
         self.free_at = world.now
         self.take(Tick())
 
@@ -139,7 +139,7 @@ class Process:
             case SendGossip(to, message):
                 world.carry(self.name, to, FromGossip(self.name, message), in_order=False)
             case Persist():
-                self.free_at = max(self.free_at, world.now) + world.dice.between(*world.disk_us)
+                self.free_at = max(self.free_at, world.now) + world.rng.between(*world.disk_us)
                 world.at(self.free_at, self.finished, self.disk.lives, effect)
             case SendReply(token, reply):
                 world.at(world.now + world.latency(), world.answered, token, reply)
@@ -172,7 +172,7 @@ class World:
     def __init__(self, seed: int, policy: Policy, ring: Mapping[NodeId, Member] | None = None) -> None:
         self.seed, self.policy, self.ring = seed, policy, dict(ring or members())
         self.now = 0
-        self.dice = SeededRng(seed, "world")
+        self.rng = SeededRng(seed, "world")
         self.disk_us = (300, 1_000)  # how long a transaction takes
         self.cut: set[tuple[NodeId, NodeId]] = set()
         self.traces: list[tuple[int, NodeId, str, dict[str, Any]]] = []
@@ -197,7 +197,7 @@ class World:
         self.now = end
 
     def latency(self) -> int:
-        return self.dice.between(150, 500)
+        return self.rng.between(150, 500)
 
     def carry(self, source: NodeId, target: NodeId, input: Any, *, in_order: bool) -> None:
         if (source, target) in self.cut:
