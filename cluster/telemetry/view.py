@@ -139,6 +139,7 @@ _TAGS = {
 _END_REASON_LABELS = {
     ENDED_WITH_LAB: "lab stopped",
     ENDED_BY_CRASH: "process killed",
+    "undone": "reverted",
     "done": "completed",
 }
 

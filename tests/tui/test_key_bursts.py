@@ -63,13 +63,13 @@ async def wait_for_workers(app: FaultlineApp) -> None:
 async def test_key_burst_runs_the_incident_selected_at_the_key_press(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, seed: int
 ) -> None:
-    rng, last, disk_ready = random.Random(seed), IncidentRuns._last, threading.Event()
+    rng, last, disk_ready = random.Random(seed), IncidentRuns._read_last_runs, threading.Event()
 
     def blocking_last(runs: IncidentRuns, slug: str) -> dict[str, RunView]:
         disk_ready.wait()
         return last(runs, slug)
 
-    monkeypatch.setattr(IncidentRuns, "_last", blocking_last)
+    monkeypatch.setattr(IncidentRuns, "_read_last_runs", blocking_last)
     monkeypatch.setattr(runs_module, "RunSession", InstantRunSession)
     monkeypatch.setattr(InstantRunSession, "requested", [])
     app = FaultlineApp(

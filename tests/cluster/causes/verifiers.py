@@ -220,7 +220,7 @@ def verify_peer_silent(claim, facts):
         for one in truth.messages.values()
         if {one.sender, one.receiver} == {claim.node, claim.peer} and is_raft(one)
     ]
-    period = [one for one in between if claim.step <= one.try_acquire_or_renew.step <= claim.until]
+    period = [one for one in between if claim.step <= one.turn.step <= claim.until]
     real_lost = {one.id for one in period if one.lost_step is not None and one.lost_step <= claim.until}
     real_pending = {one.id for one in period if one.is_pending_after(claim.until)}
     for claimed, real, what in ((lost, real_lost, "lost"), (pending, real_pending, "pending")):

@@ -176,8 +176,8 @@ def test_renamed_members(configure):
 
     log = Log.opened("a")
     assert log.cut(5) == Log.cut(log, 5) == ("a", 5)
-    log.rng = 7
-    assert (log.rng, log.rng) == (7, 7)
+    log.dice = 7
+    assert (log.dice, log.rng) == (7, 7)
     assert Record(1, payload="x").data == "x"
 
 

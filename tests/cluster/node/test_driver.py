@@ -88,13 +88,13 @@ class FakeEnvironment:
     def set_fault(self, mode: str, delay_us: Micros) -> None:
         self.done.append(("disk", mode, delay_us))
 
-    def urgent(self, event: object) -> None:
+    def queue_event(self, event: object) -> None:
         self.done.append(event)
 
-    def evidence(self, event: object) -> None:
+    def queue_evidence(self, event: object) -> None:
         self.done.append(("evidence", event))
 
-    def periodic(self, state: object) -> None:
+    def queue_state(self, state: object) -> None:
         self.done.append(("state", state))
 
     def flush_if_due(self, now_us: Micros) -> None:
@@ -103,7 +103,7 @@ class FakeEnvironment:
     def flush(self) -> None:
         self.done.append("flush")
 
-    def obeyed(self, request: int, refused: str, passing: bool) -> None:
+    def send_command_result(self, request: int, refused: str, passing: bool) -> None:
         self.done.append((request, refused, passing))
 
 

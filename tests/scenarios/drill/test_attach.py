@@ -96,7 +96,7 @@ async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession
     lines: list[str] = []
 
     class Session:
-        def ask(self, line: str) -> int:
+        def submit(self, line: str) -> int:
             lines.append(line)
             return len(lines)
 

@@ -70,12 +70,12 @@ class Acted:
     async def open(cls, request: RunRequest) -> Acted:
         return cls(request)
 
-    def ask(self, text: str) -> int:
+    def submit(self, text: str) -> int:
         assert text == GO
         self._told_to_go.set()
         return 1
 
-    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         slug, variant = self._request.slug, self._request.options.variant
         card = load(slug).card
         yield (

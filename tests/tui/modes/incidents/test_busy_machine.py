@@ -56,7 +56,7 @@ async def test_failed_fixed_run_warns_about_increased_load(
             assert isinstance(request, RunRequest)
             return cls(request.options.variant)
 
-        async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+        async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
             yield tuple(
                 replace(one, outcome=replace(one.outcome, verdict=verdict))
                 if isinstance(one, RunFinished) and self._side == "canonical"

@@ -133,7 +133,7 @@ class Kept:
     async def open(cls, request: object) -> Kept:
         return cls()
 
-    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         yield tuple(
             one for one in load_recorded_runs().news["broken"] if self.judged or not isinstance(one, RunFinished)
         )
@@ -227,12 +227,12 @@ class Waiting(Kept):
         await cls.up.wait()
         return cls()
 
-    def ask(self, text: str) -> int:
+    def submit(self, text: str) -> int:
         self.asked.append(text)
         self._over.set()
         return len(self.asked)
 
-    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         await self._over.wait()
         if self.asked == [GO]:
             yield tuple(load_recorded_runs().news["broken"])
@@ -377,8 +377,8 @@ async def test_rerun_after_a_timeout_uses_a_larger_scale(tmp_path: Path, monkeyp
     class RunsOut(Kept):
         """A fake session whose run times out before its workload finishes."""
 
-        async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
-            async for batch in super().news():
+        async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+            async for batch in super().updates():
                 yield tuple(self._late(one) for one in batch)
 
         def _late(self, one: RunUpdate) -> RunUpdate:
