@@ -1,7 +1,8 @@
 """The compatibility table: every Python name of an earlier release that has since moved or changed.
 
-A target may itself be an old name, so a later move adds a line and leaves the existing lines alone. After a change to `MEMBERS` or
-`CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. See "Python names" in docs/formats.md.
+A target may itself be an old name, so a later move adds a line and leaves the existing lines alone. After a change
+to `MEMBERS` or `CALLS`, or a move of a class or function that they mention, run `python -m cluster.compat`. See
+"Python names" in docs/formats.md.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import Final, NamedTuple
 
 
 class Call(NamedTuple):
-    """How calls written for an earlier release differ from current ones.
+    """The differences between calls written for an earlier release and current ones.
 
     `keywords`: old keyword -> current keyword.
     `positional`: the old positional parameters in order, separated by spaces, if the order has changed.

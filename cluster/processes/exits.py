@@ -23,7 +23,7 @@ _TRACEBACK_DRAWING = " |+-^~"  # the decoration characters in Python tracebacks
 
 
 class Exit(msgspec.Struct, frozen=True):
-    """How a process exited.
+    """The cause of a process exit.
 
     Attributes:
         how: A one-line description.

@@ -25,7 +25,8 @@ def check_limits(what: str, *, files: int, processes: int) -> None:
     """
     if (allowed := _raise_limit(resource.RLIMIT_NOFILE, RECOMMENDED_OPEN_FILES)) < files:
         raise EnvironmentFailed(
-            f"{what} needs {files} open files per process, but the limit is {allowed}: run ulimit -n {RECOMMENDED_OPEN_FILES}"
+            f"{what} needs {files} open files per process, but the limit is {allowed}: "
+            f"run ulimit -n {RECOMMENDED_OPEN_FILES}"
         )
     if os.getuid() == 0:  # the process limit does not apply to root
         return

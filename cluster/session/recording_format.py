@@ -6,7 +6,8 @@ Compatibility rules:
   of its frame is read.
 - A frame ends with a checksum, as an extra array item that earlier releases ignore. Their frames have no checksum, and
   are accepted unchecked.
-- Trace reports (`TraceBatch`) are stored as an extra item of an empty history frame, so earlier releases skip them silently.
+- Trace reports (`TraceBatch`) are stored as an extra item of an empty history frame, so earlier releases skip
+  them silently.
 """
 
 from __future__ import annotations

@@ -4,7 +4,8 @@ A request has a method name and keyword arguments; a response has an HTTP-style 
 
 Invariants:
 - There is no authentication: the sockets are in the run's private directory.
-- A timeout or a lost connection raises `OutcomeUnknown`: the call may have taken effect. `Unreached` means it was not sent.
+- A timeout or a lost connection raises `OutcomeUnknown`: the call may have taken effect. `Unreached` means that
+  the call was not sent.
 - Both sides limit each connection to `IN_FLIGHT_MAX` concurrent calls.
 """
 

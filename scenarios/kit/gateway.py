@@ -6,8 +6,8 @@ upstream process, which must serve the RPC method `serve(user, gateway, requests
 Invariants:
 - Only the limiter decides admission, and the service never sees a rejected request.
 - The requests of a pipeline (a batch) are checked in order and forwarded together.
-- At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently, so that requests admitted gradually by a slow
-  limiter do not arrive as one burst. Users never wait for each other.
+- At most `PIPELINES_PER_USER_MAX` pipelines per user are checked concurrently, so that requests admitted gradually
+  by a slow limiter do not arrive as one burst. Users never wait for each other.
 """
 
 from __future__ import annotations

@@ -55,14 +55,14 @@ def skeleton(tree: Path) -> Path:
 
 # (file, code to add, part of the name of the contract that this breaks)
 PLANTED = [
-    ("cluster/core/types.py", "import cluster.node", "one direction"),
-    ("cluster/node/__init__.py", "import cluster.supervisor", "one direction"),
+    ("cluster/core/types.py", "import cluster.node", "package layers"),
+    ("cluster/node/__init__.py", "import cluster.supervisor", "package layers"),
     ("cluster/core/types.py", "from cluster.core import errors", "core layers"),
     ("cluster/core/stray.py", "", "core layers"),
     ("cluster/core/errors.py", "import asyncio", "pure code"),
     ("cluster/telemetry/__init__.py", "def now():\n    import time", "pure code"),
     ("cluster/sim/__init__.py", "import datetime", "virtual time"),
-    ("cluster/text/plaintext.py", "import cluster.telemetry", "one direction"),
+    ("cluster/text/plaintext.py", "import cluster.telemetry", "package layers"),
     ("tui/modes/lab/screens/live.py", "import cluster.core.types", "views never reach"),
     ("tui/widgets/__init__.py", "import tui.shell", "tui layers"),
     ("tui/stray.py", "", "tui layers"),
@@ -74,9 +74,9 @@ PLANTED = [
     ("tui/modes/stray/__init__.py", "", "modes are independent"),
     ("tui/modes/lab/state.py", "import tui.modes.lab.panes", "parts of a mode"),
     ("tui/modes/lab/panes/__init__.py", "import time", "pure code"),
-    ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "what paints"),
+    ("tui/modes/lab/panes/__init__.py", "import tui.shell.store", "rendering does not"),
     ("cluster/node/__init__.py", "import rich.text", "no terminal"),
-    ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "start light"),
+    ("cluster/supervisor/__init__.py", "def f():\n    import redis.asyncio", "no heavy packages"),
     ("cluster/processes/zygote.py", "import threading", "the zygote"),
     ("scenarios/clocks/lease/oracle.py", "import cluster.core.types", "an oracle"),
 ]

@@ -44,7 +44,7 @@ class InstantRunSession:
         cls.requested.append(request.slug)
         return cls(request.slug)
 
-    async def news(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
+    async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         await asyncio.sleep(0)
         judged = next(one for one in load_recorded_runs().news["broken"] if isinstance(one, RunFinished))
         yield (RunFinished(replace(judged.outcome, slug=self._slug)),)

@@ -41,7 +41,8 @@ class BenchmarkGroup(click.Group):
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         if cmd_name not in benchmark_names():
             raise UsageError(
-                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, benchmark_names())} (see faultline bench --help)"
+                f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, benchmark_names())} "
+                "(see faultline bench --help)"
             )
         kind = _load(cmd_name)
         as_json = click.Option(["--json", "as_json"], is_flag=True, help="Print the report as JSON.")

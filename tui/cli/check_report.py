@@ -89,7 +89,8 @@ def _headline(witness: Witness, width: int) -> list[str]:
     because = f": {_describe_reason(witness.reason)}" if witness.reason else ""
     return [
         *wrap_to_width(
-            f"{key}{describe_operation(culprit)} by process {operation.process}{at}{seen} cannot be linearized{because}",
+            f"{key}{describe_operation(culprit)} by process {operation.process}{at}{seen} "
+            f"cannot be linearized{because}",
             width,
         ),
         *(wrap_to_width(_FAIL_HINT, width) if witness.reason and witness.reason.kind == FAILED else ()),

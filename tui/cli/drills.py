@@ -230,5 +230,8 @@ def _comparison_rows(of: tuple[str, int, int], drills: dict[str, SavedDrill]) ->
         score = drill.score
         taken = f"{score.times.take:g} s" if score.times.take is not None else "never"
         parts = "  ".join(f"{score.parts[part]:>9g}" for part in MAX_POINTS)
-        yield f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  {score.hints:>5}  {taken:>11}  {_recovered(drill)}"
+        yield (
+            f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  "
+            f"{score.hints:>5}  {taken:>11}  {_recovered(drill)}"
+        )
     yield from _footnote(drills.values())

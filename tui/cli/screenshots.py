@@ -182,7 +182,7 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
 
 
 def _views_of_shots(run: Run, shots: list[Shot], path: Path) -> dict[str, ClusterView]:
-    """Return the view for each shot. Use the existing recording, or record up to `RECORDING_ATTEMPTS` times to get them all."""
+    """Return the view for each shot, from the existing recording or from up to `RECORDING_ATTEMPTS` new ones."""
     attempts_left = 1 if path.exists() else RECORDING_ATTEMPTS
     while True:
         if not path.exists():

@@ -3,7 +3,8 @@
 Import this module only in a process that will not fork again: gRPC's threads do not survive a fork.
 
 Invariants:
-- A failed write raises `OutcomeUnknown` unless etcd explicitly rejected it. "Unavailable" can occur before or after commit.
+- A failed write raises `OutcomeUnknown` unless etcd explicitly rejected it. "Unavailable" can occur before or
+  after commit.
 - Reads have no effect, so they are retried, and each member gets an equal share of the timeout.
 - Comparisons, revisions and leases have etcd's semantics. Lease TTLs are rounded up to whole seconds.
 """

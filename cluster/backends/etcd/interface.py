@@ -3,7 +3,8 @@
 It is implemented for the built-in Raft group and, through aetcd, for real etcd.
 
 Invariants:
-- `Refused` means that the operation had no effect and never will. `OutcomeUnknown` means that it may have, or still may.
+- `Refused` means that the operation had no effect and never will. `OutcomeUnknown` means that it may have taken effect,
+  or still may.
 - Reads are linearizable by default and have no effect, so a read without a response raises `Refused`.
 - An operation is retried automatically only if it definitely had no effect.
 """
@@ -71,7 +72,7 @@ class TxnResult(msgspec.Struct, frozen=True):
 
 
 class Kv(Protocol):
-    """A key-value client with string keys and values. Operations may raise `Refused`, and writes also `OutcomeUnknown`."""
+    """A client for string keys and values. Operations may raise `Refused`, and writes also `OutcomeUnknown`."""
 
     async def get(self, key: str, mode: str = LINEARIZABLE) -> KeyValue | None:
         """Return the entry for `key`, or None. A `SERIALIZABLE` read uses one node's local state and may be stale."""

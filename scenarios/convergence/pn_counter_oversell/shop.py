@@ -36,7 +36,7 @@ WAREHOUSE = "warehouse"
 
 
 class Stock(Protocol):
-    """A shop's inventory. Methods raise `Refused` on definite failure and `OutcomeUnknown` if the outcome is unknown."""
+    """A shop's inventory. Methods raise `Refused` on definite failure, and `OutcomeUnknown` otherwise."""
 
     async def sell(self, order: str) -> bool: ...
 

@@ -32,8 +32,9 @@ def judge(records: Records, params: Params) -> Judgement:
     )
     paused_reads = [line for line in invoked.values() if _coordinator_was_paused(records, line["time"])]
     coverage = {
-        f"at least {ISOLATED_WRITES_MIN} carts were written while the coordinator could reach no replica": isolated_writes
-        >= ISOLATED_WRITES_MIN,
+        f"at least {ISOLATED_WRITES_MIN} carts were written while the coordinator could reach no replica": (
+            isolated_writes >= ISOLATED_WRITES_MIN
+        ),
         f"at least {READS_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= READS_MIN,
     }
     requests = sum(line["type"] == "invoke" for line in opens)

@@ -49,8 +49,8 @@ async def test_quorum_loss_needs_confirmation_and_other_input_cancels_it(
     await given(seat, "disk all hang", "nodes", "yes")
     assert session.submitted == []
     assert (
-        f"{check_command('disk all hang', build_roster(seat.store.view)).sentence.rpartition('. ')[2]}\nType yes to confirm"
-        in capsys.readouterr().out
+        f"{check_command('disk all hang', build_roster(seat.store.view)).sentence.rpartition('. ')[2]}\n"
+        "Type yes to confirm" in capsys.readouterr().out
     )
     await given(seat, "disk all hang", "yes")
     assert session.submitted == ["disk n1,n2,n3,n4,n5 hang"]

@@ -34,7 +34,8 @@ def told(view: IncidentView, width: int) -> list[str]:
 
 def test_prompt_names_the_target_and_every_answer() -> None:
     assert told(asking(PAUSE), 120) == [
-        f"{build_incident_card(entry('stale-lock-holder')).window}. The run and its clocks are frozen. Inject a fault into w1?",
+        f"{build_incident_card(entry('stale-lock-holder')).window}. "
+        "The run and its clocks are frozen. Inject a fault into w1?",
         "Press enter to pause w1 for 2.5 s (original fault), g to pause 1–9 s, x to kill, "
         ": for a command, or space to skip.",
     ]
