@@ -16,6 +16,7 @@ ALLOWED = {
         "cluster/commands/quantities.py",
         "cluster/sim/overrides.py",
         "cluster/sim/setup.py:  suspected ",
+        "tui/modes/lab/panes/live/metrics.py:  for \\S+$",
         "tui/shell/prompts.py: copy row",
         "tui/shell/prompts.py: copy pane",
         "tui/shell/prompts.py: copy screen",

@@ -44,14 +44,14 @@ class Tally:
 def begun_mid_run(future, truth, rng):
     """Return a trace that begins at a random step, and the facts about it."""
     begin = rng.randrange(truth.steps // 8, truth.steps // 2)
-    return future.story.trimmed_to(begin, future.nodes), Facts(
+    return future.trace.trimmed_to(begin, future.nodes), Facts(
         truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in future.nodes]
     )
 
 
 def with_dropped_records(future, truth, rng):
     """Return a trace with a gap for each of three nodes, as the merger would report it, and the facts about it."""
-    whole = future.story
+    whole = future.trace
     replaced = {}  # id of a turn -> the records that take its place
     withheld = []
     for node in rng.sample(future.nodes, min(3, len(future.nodes))):
