@@ -34,10 +34,10 @@ def visitor_ip(number: int) -> str:
 async def main(process: Process) -> None:
     args = process.args
     traffic = Traffic(process, [EDGE])
-    own = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
-    batches = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in own])
+    callers = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
+    batches = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in callers])
     await process.go()
-    process.trace("callers.begin", kind=args["kind"], callers=len(own))
+    process.trace("callers.begin", kind=args["kind"], callers=len(callers))
     clock = asyncio.get_running_loop().time
     start_s = clock()
     interval_s = args["lasts_ms"] / 1_000 / max(1, len(batches))
@@ -64,6 +64,8 @@ def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
 def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
     """Order pipelines round-robin: every client's first pipeline, then every client's second, and so on."""
     parts = [
-        (turn, ip, part) for ip, requests in requests_by_ip for turn, part in enumerate(split_into_pipelines(requests))
+        (position, ip, part)
+        for ip, requests in requests_by_ip
+        for position, part in enumerate(split_into_pipelines(requests))
     ]
-    return [(ip, part) for _, ip, part in sorted(parts, key=lambda one: one[0])]
+    return [(ip, part) for _, ip, part in sorted(parts, key=lambda item: item[0])]

@@ -26,7 +26,7 @@ from scenarios.kit.sketch.count_min import CountMin, Shape, positions
 LIMIT = 100  # requests per IP address per window
 PARTNER_QUOTA = 1_000  # a partner's quota per window
 ALARM_AT = 80  # above this error bound, a visitor with 20 requests could exceed the limit
-LEVELS = 9
+LEVELS = 9  # highest heat map level
 
 
 async def main(process: Process) -> None:
@@ -62,6 +62,7 @@ async def main(process: Process) -> None:
 
 
 def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
+    """Trace each sketch row for the heat map, marking the visitor's counter."""
     for number, (row, marked) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
         cells = {"levels": "".join(map(heat_level, row)), "marked": [marked]}
         process.trace("sketch.row", row=f"row {number}", stands_at=row[marked], cells=cells)

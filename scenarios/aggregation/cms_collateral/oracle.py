@@ -15,7 +15,7 @@ from typing import Any
 
 from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
 
-CLIENTS = ("visitors", "partners", "abusers", "again")
+CLIENTS = ("visitors", "partners", "abusers", "again")  # client processes; "again" is the visitors' second visit
 LIMIT = 100
 WINDOWS = 2  # a run can span two rate-limit windows
 PARTNER_QUOTA = 1_000
@@ -24,6 +24,7 @@ ALARM_AT = LIMIT - VISITOR_REQUESTS_MAX
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that legitimate clients were admitted and that abusers were rate-limited."""
     callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.truth()["workload"]}
     histories = {client: records.history(client) for client in CLIENTS}
     history = [line for client in CLIENTS for line in histories[client]]
@@ -61,7 +62,7 @@ def judge(records: Records, params: Params) -> Judgement:
     for line in records.trace("edge", "sketch.level")[-1:]:
         metrics |= {"counted": line["total"], "error_bound": line["error"], "fill_percent": round(100 * line["fill"])}
     finished = {"all clients finished": records.all_done()}
-    return Judgement(violations, coverage, metrics, fix_checks, finished)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _requests_by_caller(history: list[Line]) -> Counter[str]:

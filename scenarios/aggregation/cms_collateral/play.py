@@ -19,6 +19,8 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [*partners, *abusers, *visitors]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="more rows only",

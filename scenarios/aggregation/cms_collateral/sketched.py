@@ -31,11 +31,11 @@ class Settings(msgspec.Struct, frozen=True):
 
 
 class SketchLimiter:
-    """The sketch-based limiter. `listed` returns an allowlisted client's quota, or None if `limit` applies."""
+    """The sketch-based limiter. `quota_of` returns an allowlisted client's quota, or None if `limit` applies."""
 
-    def __init__(self, limit: Limit, listed: Callable[[str], int | None], settings: Callable[[], Settings]) -> None:
+    def __init__(self, limit: Limit, quota_of: Callable[[str], int | None], settings: Callable[[], Settings]) -> None:
         self._limit = limit
-        self._quota_of = listed
+        self._quota_of = quota_of
         self._settings = settings
         self._until_ms = 0.0
         self._reset(settings())
@@ -46,6 +46,7 @@ class SketchLimiter:
         self._exact: Counter[str] = Counter()
 
     async def admit(self, user: str, now_ms: float) -> bool:
+        """Count a request and return whether it is within the client's limit."""
         settings = self._settings()
         window_ended = now_ms >= self._until_ms
         if window_ended or (settings.shape, settings.conservative) != (

@@ -49,19 +49,20 @@ async def main(process: Process) -> None:
     await process.go()
     try:
         if process.toggle("seed") == "redis":
-            users, parts = await _merge_in_redis(process, shards, []), 0  # per-shard estimates stay in Redis
+            users, sum_of_estimates = await _merge_in_redis(process, shards, []), 0  # per-shard estimates stay in Redis
         else:
             responses = [await Caller(process.socket_of(shard)).call_until_answered("give") for shard in shards]
             sketches = [from_bytes(response.body["sketch"]) for response in responses]
-            parts = sum(sketch.estimate for sketch in sketches)
+            sum_of_estimates = sum(sketch.estimate for sketch in sketches)
             users = await _merge(process, shards, sketches)
     except Incompatible as why:
         await ledger.append("refused", why=str(why), shards=len(shards))
     else:
-        await ledger.append("published", users=users, parts=parts, shards=len(shards))
+        await ledger.append("published", users=users, parts=sum_of_estimates, shards=len(shards))
 
 
 async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
+    """Merge the sketches as the `merge` setting specifies, and return the estimated number of users."""
     if not sketches:
         return 0
     method = process.toggle("merge")
@@ -81,12 +82,12 @@ async def _merge_in_redis(process: Process, shards: list[str], sketches: list[Hy
     """Upload `sketches`, if any, and return the PFMERGE count. Raise `Incompatible` if Redis rejects a sketch."""
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisClient(process.backends["redis"][0])
-    await port.ping()
+    redis = RedisClient(process.backends["redis"][0])
+    await redis.ping()
     keys = [redis_key(process, shard) for shard in shards]
     for key, sketch in zip(keys, sketches, strict=False):
-        await port.script(PUT, (key,), sketch.to_bytes().hex())
-    response = await port.script(MERGE, (redis_key(process, "all"), *keys))
+        await redis.script(PUT, (key,), sketch.to_bytes().hex())
+    response = await redis.script(MERGE, (redis_key(process, "all"), *keys))
     if isinstance(response, str):
         raise Incompatible(f"Redis: {response}")
     count, digits = response

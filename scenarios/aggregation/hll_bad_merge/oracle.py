@@ -12,10 +12,11 @@ from scenarios.records import Evidence, Judgement, Params, Records
 
 SHARDS = 10
 USERS_MIN = 5_000
-REGISTERS_MIN = {"mixed": 1 << 13, "14": 1 << 14}
+REGISTERS_MIN = {"mixed": 1 << 13, "14": 1 << 14}  # registers in the smallest sketch, by `precision` setting
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that the published user count is within the error bound of the true count."""
     expected = {
         shard["shard"]: range(shard["first"], shard["first"] + shard["users"]) for shard in records.truth()["workload"]
     }
@@ -29,8 +30,8 @@ def judge(records: Records, params: Params) -> Judgement:
             counted[line["value"]["shard"]].update(sent[line["index"]]["users"])
     users = len(set().union(*counted.values()))
     published = [line for line in merges if line["kind"] == "published"]
-    toggles = params.toggles
-    compatible = toggles["seed"] != "per_shard" and toggles["precision"] != "mixed"
+    settings = params.toggles
+    compatible = settings["seed"] != "per_shard" and settings["precision"] != "mixed"
     coverage = {
         "each of the 10 shards counted at least 5000 users": len(counted) == SHARDS
         and all(len(users) >= USERS_MIN for users in counted.values()),
@@ -38,11 +39,11 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     finished = {
         "all users were sent and counted": records.all_done()
-        and all({*own} <= counted[shard] for shard, own in expected.items())
+        and all({*shard_users} <= counted[shard] for shard, shard_users in expected.items())
     }
     fix_checks = {"a total was published, or the sketches were incompatible": bool(published) or not compatible}
     metrics: dict[str, int | float] = {"users": users}
-    tolerance = 3 * 1.04 / REGISTERS_MIN[toggles["precision"]] ** 0.5
+    tolerance = 3 * 1.04 / REGISTERS_MIN[settings["precision"]] ** 0.5
     violations = list[Evidence]()
     for line in published:
         error = (line["users"] - users) / max(1, users)
@@ -51,4 +52,4 @@ def judge(records: Records, params: Params) -> Judgement:
         if abs(error) > tolerance:
             text = f"published {line['users']} users, expected {users} ({100 * error:+.1f}%)"
             violations.append(Evidence("wrong_total", (line.where, "truth.json"), text, subjects=()))
-    return Judgement(tuple(violations), coverage, metrics, fix_checks, finished)
+    return Judgement(tuple(violations), coverage, metrics, cured=fix_checks, finished=finished)

@@ -15,6 +15,8 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"shard": f"s{number}", "first": (number - 1) * USERS, "users": USERS} for number in range(1, 11)]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="different seeds, no overlap",

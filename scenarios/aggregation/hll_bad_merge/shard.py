@@ -66,9 +66,9 @@ async def main(process: Process) -> None:
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisClient(process.backends["redis"][0])
-    await port.ping()
-    return lambda users: port.script(COUNT, (redis_key(process, process.name),), *users)
+    redis = RedisClient(process.backends["redis"][0])
+    await redis.ping()
+    return lambda users: redis.script(COUNT, (redis_key(process, process.name),), *users)
 
 
 def redis_key(process: Process, name: str) -> str:
@@ -80,8 +80,8 @@ def trace_sketch(process: Process, row: str, sketch: HyperLogLog, used: int | No
     """Trace a sketch as one heat map row. `used` is the number of registers that a merge read (default: all)."""
     ranks = sketch.registers
     levels = [
-        min(9, round(SHADES_PER_RANK * sum(ranks[at : at + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
-        for at in range(0, len(ranks), REGISTERS_PER_CELL)
+        min(9, round(SHADES_PER_RANK * sum(ranks[start : start + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
+        for start in range(0, len(ranks), REGISTERS_PER_CELL)
     ]
     cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // REGISTERS_PER_CELL}
     process.trace("hll.row", row=row, users=sketch.estimate, precision=sketch.precision, seed=sketch.seed, cells=cells)

@@ -28,8 +28,8 @@ async def main(process: Process) -> None:
     names = [shard["shard"] for shard in shards]
     longest = max(map(len, seen), default=0)
     batches = [
-        (name, users[at : at + BATCH])
-        for at in range(0, longest, BATCH)
+        (name, users[start : start + BATCH])
+        for start in range(0, longest, BATCH)
         for name, users in zip(names, seen, strict=True)
     ]
     callers = {name: Caller(process.socket_of(name)) for name in names}
@@ -44,12 +44,12 @@ async def main(process: Process) -> None:
     process.trace("users.done")
 
 
-def _users_seen_by_shard(own: list[range], overlap: str) -> list[list[int]]:
+def _users_seen_by_shard(user_ranges: list[range], overlap: str) -> list[list[int]]:
     """Return the users that each shard sees: its own, plus those that overlap from neighboring shards."""
-    seen = [list(users) for users in own]
-    for number, users in enumerate(own):
+    seen = [list(users) for users in user_ranges]
+    for number, users in enumerate(user_ranges):
         for step in range(1, {"1": 1, "1.67": 2, "3": 3}[overlap]):
-            seen[(number + step) % len(own)] += [user for user in users if overlap != "1.67" or user % 3]
+            seen[(number + step) % len(user_ranges)] += [user for user in users if overlap != "1.67" or user % 3]
     return seen
 
 

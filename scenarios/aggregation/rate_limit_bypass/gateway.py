@@ -30,9 +30,9 @@ LIMIT = 1_000
 
 async def main(process: Process) -> None:
     args = process.args
-    port = RedisClient(process.backends["redis"][0])
-    await port.ping()
-    counts = SharedCounts(port, process.key_prefix, args["patience_ms"])
+    redis = RedisClient(process.backends["redis"][0])
+    await redis.ping()
+    counts = SharedCounts(redis, process.key_prefix, args["patience_ms"])
     limit = Limit(LIMIT, args["period_ms"])
     synced = SyncedLimiter(counts, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))

@@ -15,9 +15,9 @@ from scenarios.kit.limiter import Limit
 # ARGV: batch size, limit, window in ms. Returns the number of requests granted and the window's remaining ms.
 RESERVE = """
 local wanted, limit = tonumber(ARGV[1]), tonumber(ARGV[2])
-local sold = redis.call('INCRBY', KEYS[1], wanted)
-if sold == wanted then redis.call('PEXPIRE', KEYS[1], ARGV[3]) end
-return {math.max(0, math.min(wanted, limit - sold + wanted)), redis.call('PTTL', KEYS[1])}
+local reserved = redis.call('INCRBY', KEYS[1], wanted)
+if reserved == wanted then redis.call('PEXPIRE', KEYS[1], ARGV[3]) end
+return {math.max(0, math.min(wanted, limit - reserved + wanted)), redis.call('PTTL', KEYS[1])}
 """
 
 
@@ -54,8 +54,8 @@ class LeasedLimiter:
             return True
 
     async def _reserve(self, budget: _Budget, user: str, now_ms: float) -> None:
-        budget.left, left_ms = await self._counts.script(
+        budget.left, ttl_ms = await self._counts.script(
             RESERVE, user, self._lease, self._limit.requests, round(self._limit.period_ms)
         )
-        budget.until_ms = now_ms + left_ms
+        budget.until_ms = now_ms + ttl_ms
         budget.exhausted = budget.left < self._lease

@@ -23,6 +23,7 @@ WINDOW_FRACTION = 0.9
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that the rate limit was enforced across all gateways, without wrong rejections."""
     shares = records.truth()["workload"]
     totals = {user: sum(share[user] for share in shares) for user in ("mallory", "carol")}
     arrived = records.ledger("downstream")
@@ -56,7 +57,7 @@ def judge(records: Records, params: Params) -> Judgement:
     metrics: dict[str, int | float] = {}
     for user in totals:
         metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": rejected[user]}
-    return Judgement(violations, coverage, metrics, fix_checks, finished)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 _TIMING_CONDITIONS = {
@@ -80,6 +81,7 @@ def _is_evenly_spread(sent: list[Line], shares: list[dict[str, Any]]) -> bool:
 
 
 def _matches_timing(sent: list[Line], timing: str, period_ns: float) -> bool:
+    """Return whether mallory's requests were sent as the `timing` setting specifies."""
     times = [line["time"] - sent[0]["time"] for line in sent if line["value"]["user"] == "mallory"]
     if timing == "steady":
         return max(times, default=period_ns) < period_ns
@@ -107,6 +109,7 @@ def _busiest_window(arrived: list[Line], period_ns: float) -> list[Line]:
 
 
 def _beyond_limit(busiest: dict[str, list[Line]]) -> Iterator[Evidence]:
+    """Yield a violation for each request beyond the limit in a user's busiest window."""
     for user, lines in busiest.items():
         for number, line in enumerate(lines[LIMIT:], LIMIT + 1):
             text = (

@@ -13,6 +13,8 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"gateway": f"gw{number}", "mallory": 999, "carol": 80} for number in range(1, 6)]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="leased budgets",

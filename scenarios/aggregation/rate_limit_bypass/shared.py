@@ -23,22 +23,22 @@ class CountersUnavailable(FaultlineError):
 
 
 class SharedCounts:
-    """A client for the shared counters. `patience_ms` is both the call timeout and the back-off after a failure."""
+    """A client for the shared counters. `timeout_ms` is both the call timeout and the back-off after a failure."""
 
-    def __init__(self, port: RedisClient, prefix: str, patience_ms: float) -> None:
-        self._port = port
+    def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
+        self._redis = redis
         self._prefix = prefix
-        self._timeout_s = patience_ms / 1_000
+        self._timeout_s = timeout_ms / 1_000
         self._retry_at_s = 0.0
 
-    async def script(self, text: str, user: str, *values: int) -> Any:
+    async def script(self, source: str, user: str, *values: int) -> Any:
         """Run a Lua script on the user's key. Raise `CountersUnavailable` if Redis cannot be reached."""
         clock = asyncio.get_running_loop().time
         if clock() < self._retry_at_s:
             raise CountersUnavailable("Redis call skipped: backing off after a recent failure")
         try:
             async with asyncio.timeout(self._timeout_s):
-                return await self._port.script(text, (f"{self._prefix}rl:{user}",), *values)
+                return await self._redis.script(source, (f"{self._prefix}rl:{user}",), *values)
         except (Disconnected, OSError, TimeoutError) as error:
             self._retry_at_s = clock() + self._timeout_s
             raise CountersUnavailable(f"no response from Redis: {error}") from None

@@ -53,9 +53,9 @@ class SyncedLimiter:
             if now_ms >= count.until_ms:
                 continue
             pushed = count.unsynced
-            count.known, left_ms = await self._counts.script(ADD, user, pushed, round(self._limit.period_ms))
+            count.known, ttl_ms = await self._counts.script(ADD, user, pushed, round(self._limit.period_ms))
             count.unsynced -= pushed
-            count.until_ms = now_ms + left_ms
+            count.until_ms = now_ms + ttl_ms
 
     async def keep_synced(self, every_ms: float, now_ms: Callable[[], float]) -> None:
         while True:

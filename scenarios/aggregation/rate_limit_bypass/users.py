@@ -50,31 +50,36 @@ class Users:
         self._traffic = traffic
 
     def requests_by_gateway(self, user: str) -> RequestsByGateway:
+        """Return the IDs of the requests that a user sends to each gateway."""
         shares = {share["gateway"]: round(share[user] * self._args["percent"] / 100) for share in self._args["shares"]}
         return {
             gateway: [f"{user}-{gateway}-{number:03}" for number in range(1, count + 1)]
             for gateway, count in shares.items()
         }
 
-    async def send_steadily(self, user: str, dealt: RequestsByGateway) -> None:
+    async def send_steadily(self, user: str, by_gateway: RequestsByGateway) -> None:
         """Send the requests at a constant rate over `lasts_ms`."""
-        await self._send(user, dealt, self._args["lasts_ms"])
+        await self._send(user, by_gateway, self._args["lasts_ms"])
 
-    async def send_across_boundary(self, user: str, dealt: RequestsByGateway) -> None:
+    async def send_across_boundary(self, user: str, by_gateway: RequestsByGateway) -> None:
         """Send half of the requests just before a window boundary and half just after it."""
         clock = asyncio.get_running_loop().time
-        first_gateway = next(iter(dealt))
+        first_gateway = next(iter(by_gateway))
         opened_s = clock()
-        await self._traffic.send(first_gateway, user, [dealt[first_gateway].pop(0)])
+        await self._traffic.send(first_gateway, user, [by_gateway[first_gateway].pop(0)])
         ended_s = clock() + self._args["period_ms"] / 1_000
         await asyncio.sleep(opened_s + (self._args["period_ms"] - self._args["before_ms"]) / 1_000 - clock())
-        await self._send(user, {gateway: requests[: len(requests) // 2] for gateway, requests in dealt.items()}, 0.0)
+        await self._send(
+            user, {gateway: requests[: len(requests) // 2] for gateway, requests in by_gateway.items()}, 0.0
+        )
         await asyncio.sleep(ended_s - clock())
-        await self._send(user, {gateway: requests[len(requests) // 2 :] for gateway, requests in dealt.items()}, 0.0)
+        await self._send(
+            user, {gateway: requests[len(requests) // 2 :] for gateway, requests in by_gateway.items()}, 0.0
+        )
 
-    async def _send(self, user: str, by_gateway: RequestsByGateway, lasts_ms: float) -> None:
+    async def _send(self, user: str, by_gateway: RequestsByGateway, duration_ms: float) -> None:
         async with asyncio.TaskGroup() as lanes:
             for gateway, requests in by_gateway.items():
                 lanes.create_task(
-                    self._traffic.send_steadily(gateway, user, split_into_pipelines(requests, PIPELINE), lasts_ms)
+                    self._traffic.send_steadily(gateway, user, split_into_pipelines(requests, PIPELINE), duration_ms)
                 )

@@ -29,17 +29,17 @@ class Bucket(msgspec.Struct, frozen=True):
     tokens: float
     at_ms: float
 
-    def filled(self, size: BucketConfig, now_ms: float) -> Bucket:
+    def filled(self, config: BucketConfig, now_ms: float) -> Bucket:
         """Return the bucket refilled up to `now_ms`."""
         elapsed_ms = max(0.0, now_ms - self.at_ms)
-        return Bucket(min(size.capacity, self.tokens + elapsed_ms / size.token_ms), max(now_ms, self.at_ms))
+        return Bucket(min(config.capacity, self.tokens + elapsed_ms / config.token_ms), max(now_ms, self.at_ms))
 
 
 class TokenBuckets:
-    """One token bucket per user. `size` is called on every request, because the setting can change during a run."""
+    """One token bucket per user. `config` is called on every request, because the setting can change during a run."""
 
-    def __init__(self, size: Callable[[], BucketConfig]) -> None:
-        self._size = size
+    def __init__(self, config: Callable[[], BucketConfig]) -> None:
+        self._get_config = config
         self._buckets: dict[str, Bucket] = {}
 
     async def admit(self, user: str, now_ms: float) -> bool:
@@ -55,4 +55,4 @@ class TokenBuckets:
     def _filled(self, user: str, now_ms: float) -> Bucket:
         if user not in self._buckets:
             assert len(self._buckets) < USERS_MAX
-        return self._buckets.get(user, Bucket(0.0, now_ms)).filled(self._size(), now_ms)
+        return self._buckets.get(user, Bucket(0.0, now_ms)).filled(self._get_config(), now_ms)

@@ -50,6 +50,6 @@ async def _open_buckets(process: Process, size: Callable[[], BucketConfig]) -> T
         return TokenBuckets(size)
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
-    port = RedisClient(process.backends["redis"][0])
-    await port.ping()
-    return RedisBuckets(port, process.key_prefix, size, lambda: process.toggle("clock_source") == "redis")
+    redis = RedisClient(process.backends["redis"][0])
+    await redis.ping()
+    return RedisBuckets(redis, process.key_prefix, size, lambda: process.toggle("clock_source") == "redis")

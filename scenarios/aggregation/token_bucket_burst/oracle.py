@@ -16,13 +16,14 @@ SECOND_NS = 1e9 / 6  # one second of the incident report; the run is six times f
 BURST = 200
 PER_SECOND = 100
 IDLE_SECONDS = 60
-AT_ONCE_SECONDS = 30
+AT_ONCE_SECONDS = 30  # maximum duration of the burst, in report seconds
 # On a busy machine, requests admitted over half a second of real time (3 report seconds) may arrive together.
 BUNCHED_SECONDS = 3
-REFUSED_SHARE = 0.05
+REFUSED_SHARE = 0.05  # tolerated share of rejected requests for a steady user
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that bursts were limited, that no payment was dropped, and that steady traffic was admitted."""
     users = {user["user"]: user for user in records.truth()["workload"]}
     second_ns = SECOND_NS * params.scale
     rate = float(params.toggles["rate"])
@@ -31,10 +32,10 @@ def judge(records: Records, params: Params) -> Judgement:
     responses = [line for line in history if line["type"] == "ok"]
     sent = [line for line in history if line["type"] == "invoke" and line["value"]["user"] == "mallory"]
     burst = _after_the_pause(sent, IDLE_SECONDS * second_ns)
-    size = sum(len(line["value"]["requests"]) for line in burst)
+    burst_size = sum(len(line["value"]["requests"]) for line in burst)
     coverage = {
         "mallory was idle for a minute": bool(burst),
-        "mallory then sent 6000 requests at once": size == 6_000
+        "mallory then sent 6000 requests at once": burst_size == 6_000
         and burst[-1]["time"] - burst[0]["time"] < AT_ONCE_SECONDS * second_ns,
         "her bucket was full or held a minute's worth of tokens": bool(burst)
         and _was_full(records, rate, burst[0]["time"]),
@@ -55,12 +56,12 @@ def judge(records: Records, params: Params) -> Judgement:
     metrics: dict[str, int | float] = {"over_burst": len(over), "dropped": len(dropped)}
     for user in users:
         metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": rejected[user]}
-    return Judgement(violations, coverage, metrics, fix_checks, finished)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _after_the_pause(sent: list[Line], idle_ns: float) -> list[Line]:
     """Return the requests sent after the idle period, or [] unless there was exactly one such period."""
-    pauses = [place for place in range(1, len(sent)) if sent[place]["time"] - sent[place - 1]["time"] >= idle_ns]
+    pauses = [index for index in range(1, len(sent)) if sent[index]["time"] - sent[index - 1]["time"] >= idle_ns]
     return sent[pauses[0] :] if len(pauses) == 1 else []
 
 
@@ -73,11 +74,11 @@ def _was_full(records: Records, rate: float, now_ns: int) -> bool:
 def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Line]:
     """Yield the arrivals that a correctly sized bucket would have rejected."""
     level = 0.0
-    before_ns = 0
+    previous_ns = 0
     capacity = BURST + BUNCHED_SECONDS * PER_SECOND
     for line in arrived:
-        level = max(0.0, level - (line["mono_ns"] - before_ns) / second_ns * PER_SECOND)
-        before_ns = line["mono_ns"]
+        level = max(0.0, level - (line["mono_ns"] - previous_ns) / second_ns * PER_SECOND)
+        previous_ns = line["mono_ns"]
         if level + 1 > capacity:
             yield line
         else:

@@ -13,6 +13,8 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="half the refill rate",

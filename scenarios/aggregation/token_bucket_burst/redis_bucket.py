@@ -36,11 +36,11 @@ class RedisBuckets:
     """One token bucket per user in Redis. `server_clock` returns whether to refill by the Redis clock."""
 
     def __init__(
-        self, port: RedisClient, prefix: str, size: Callable[[], BucketConfig], server_clock: Callable[[], bool]
+        self, redis: RedisClient, prefix: str, config: Callable[[], BucketConfig], server_clock: Callable[[], bool]
     ) -> None:
-        self._port = port
+        self._redis = redis
         self._prefix = prefix
-        self._size = size
+        self._get_config = config
         self._server_clock = server_clock
 
     async def admit(self, user: str, now_ms: float) -> bool:
@@ -50,9 +50,10 @@ class RedisBuckets:
         return await self._take(user, now_ms, 0)
 
     async def _take(self, user: str, now_ms: float, tokens: int) -> float:
-        size = self._size()
+        """Take `tokens` from the user's bucket if it has enough, and return the previous level."""
+        config = self._get_config()
         now = "TIME" if self._server_clock() else repr(now_ms)
-        before = await self._port.script(
-            TAKE, (f"{self._prefix}tb:{user}",), repr(size.capacity), repr(size.token_ms), now, tokens
+        before = await self._redis.script(
+            TAKE, (f"{self._prefix}tb:{user}",), repr(config.capacity), repr(config.token_ms), now, tokens
         )
         return float(before)

@@ -61,6 +61,7 @@ class Client:
             self._requests = self._redirected = 0
 
     async def _get(self, slot: int) -> None:
+        """Request a slot, following redirects, and record the outcome in the history."""
         history = self._process.history
         hops = 0
         index = history.invoke("get", {"slot": slot})

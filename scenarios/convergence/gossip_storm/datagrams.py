@@ -37,11 +37,11 @@ class GossipSocket:
     decoded.
     """
 
-    def __init__(self, folder: Path, node: NodeId, hear: Callable[[NodeId, GossipMessage], None]) -> None:
+    def __init__(self, folder: Path, node: NodeId, on_message: Callable[[NodeId, GossipMessage], None]) -> None:
         self.lost = 0
         self._folder = folder
         self._node = node
-        self._on_message = hear
+        self._on_message = on_message
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self._socket.setblocking(False)
         allow_datagram_size(self._socket, DATAGRAM_BYTES_MAX)

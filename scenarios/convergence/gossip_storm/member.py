@@ -36,37 +36,37 @@ class GossipConfig(msgspec.Struct, frozen=True):
 
 
 class SavedState(msgspec.Struct, frozen=True, array_like=True):
-    """A node's persistent state. `life` is its generation number, and `receive` its gossip state about other nodes."""
+    """A node's persistent state. `life` is its generation number, and `heard` its gossip state about other nodes."""
 
     life: int
     claims: tuple[Claim, ...]
     heard: tuple[Delta, ...] = ()
 
 
-def build_gossip_config(toggles: Mapping[str, str], scale: float) -> GossipConfig:
+def build_gossip_config(settings: Mapping[str, str], scale: float) -> GossipConfig:
     """Build the gossip settings from the incident's settings, scaling durations by `scale`."""
-    payload = toggles["payload"]
+    payload = settings["payload"]
     policy = GossipPolicy(
-        interval_us=round(float(toggles["interval_ms"]) * MS * scale),
-        fanout=int(toggles["fanout"]),
+        interval_us=round(float(settings["interval_ms"]) * MS * scale),
+        fanout=int(settings["fanout"]),
         heartbeats=False,  # this incident has no failure detection
-        pull=toggles["pull"] == "on",
+        pull=settings["pull"] == "on",
         random_entries=0 if payload == DELTA else int(payload),
     )
-    return GossipConfig(policy, round(BOOST_MS * MS * scale) if toggles["boost"] == "on" else 0)
+    return GossipConfig(policy, round(BOOST_MS * MS * scale) if settings["boost"] == "on" else 0)
 
 
 class Member:
     """A node's slot map and gossip state. It starts in generation `saved.life + 1`."""
 
     def __init__(
-        self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, spread: GossipConfig, rng: Rng
+        self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, config: GossipConfig, rng: Rng
     ) -> None:
         self.slots = SlotMap(saved.claims)
         self._node = node
         self._generation = saved.life + 1
-        self._config = spread
-        self._gossip = Gossip(node, nodes, self._generation, spread.policy, rng)
+        self._config = config
+        self._gossip = Gossip(node, nodes, self._generation, config.policy, rng)
         self._boosted_until: Micros = 0
         self._gossip.step(GossipReceived(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
         for range_, claim in enumerate(saved.claims):
@@ -79,12 +79,14 @@ class Member:
     def deadline(self) -> Micros:
         return self._gossip.deadline()
 
-    def retune(self, spread: GossipConfig) -> None:
-        self._config = spread
+    def retune(self, config: GossipConfig) -> None:
+        """Apply new gossip settings and cancel any fanout boost."""
+        self._config = config
         self._boosted_until = 0
-        self._gossip.retune(spread.policy)
+        self._gossip.retune(config.policy)
 
     def tick(self, now: Micros) -> Sends:
+        """Advance the gossip timer and return the messages to send."""
         if self._boosted_until and now >= self._boosted_until:
             self._boosted_until = 0
             self._gossip.retune(self._config.policy)
@@ -105,7 +107,9 @@ class Member:
 
     def _step(self, input: GossipInput, now: Micros) -> tuple[Sends, bool]:
         ready: GossipReady = self._gossip.step(input, now)
-        changed = [self.slots.apply_claim(*_parse_claim(one.key, one.text, one.origin)) for one in ready.learned]
+        changed = [
+            self.slots.apply_claim(*_parse_claim(update.key, update.text, update.origin)) for update in ready.learned
+        ]
         if any(changed):
             self._boost(now)
         return ready.sends, any(changed)

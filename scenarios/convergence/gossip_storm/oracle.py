@@ -29,12 +29,13 @@ class MapSample(msgspec.Struct):
     at_ns: int
     maps: dict[str, Line]
 
-    def stale_maps(self, true: list[str]) -> list[Line]:
+    def stale_maps(self, actual_owners: list[str]) -> list[Line]:
         """Return the maps that differ from the actual owners."""
-        return [line for line in self.maps.values() if line["owners"].split() != true]
+        return [line for line in self.maps.values() if line["owners"].split() != actual_owners]
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that all slot maps converged in time after the last slot move."""
     ledger = records.ledger(ROLLOUT)
     moves = [line for line in ledger if line["kind"] == "moved"]
     maps = [line for line in ledger if line["kind"] == "map"]
@@ -42,26 +43,28 @@ def judge(records: Records, params: Params) -> Judgement:
     for move in sorted(moves, key=lambda line: line["epoch"]):
         owners[move["range"]] = move["owner"]
     second_ns = 1e9 * params.scale
-    last_ns = max((line["mono_ns"] for line in moves), default=0)
-    after = [sample for sample in _group_samples(maps) if sample.at_ns > last_ns > 0]
+    last_move_ns = max((line["mono_ns"] for line in moves), default=0)
+    samples = [sample for sample in _group_samples(maps) if sample.at_ns > last_move_ns > 0]
     converged = next(
-        (sample for sample in after if len(sample.maps) == len(NODES) and not sample.stale_maps(owners)), None
+        (sample for sample in samples if len(sample.maps) == len(NODES) and not sample.stale_maps(owners)), None
     )
-    until_ns = converged.at_ns if converged is not None else max((sample.at_ns for sample in after), default=last_ns)
+    until_ns = (
+        converged.at_ns if converged is not None else max((sample.at_ns for sample in samples), default=last_move_ns)
+    )
     late = [
         _stale_map_evidence(sample, owners, second)
-        for second, sample in _overdue_seconds(after, last_ns, until_ns, second_ns)
+        for second, sample in _overdue_seconds(samples, last_move_ns, until_ns, second_ns)
     ]
     history = [line for client in CLIENTS for line in records.history(client)]
-    lost = list(_lost_requests(history, last_ns + ALLOWED_MS * 1e6 * params.scale))
+    lost = list(_lost_requests(history, last_move_ns + ALLOWED_MS * 1e6 * params.scale))
     sampled = [(line["look"], line["node"]) for line in maps]
     return Judgement(
         (*late, *lost),
-        _coverage(records, moves, last_ns, until_ns),
+        _coverage(records, moves, last_move_ns, until_ns),
         {
-            "converged_s": round((until_ns - last_ns) / second_ns, 2),
-            "rounds": round((until_ns - last_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
-            "redirected_s": _redirected_s(history, last_ns, second_ns),
+            "converged_s": round((until_ns - last_move_ns) / second_ns, 2),
+            "rounds": round((until_ns - last_move_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
+            "redirected_s": _redirected_s(history, last_move_ns, second_ns),
         },
         finished={
             "the maps converged or missed the deadline": converged is not None or bool(late),
@@ -80,15 +83,15 @@ def _group_samples(maps: Iterable[Line]) -> list[MapSample]:
 
 
 def _overdue_seconds(
-    after: list[MapSample], last_ns: int, until_ns: int, second_ns: float
+    samples: list[MapSample], last_move_ns: int, until_ns: int, second_ns: float
 ) -> Iterator[tuple[int, MapSample]]:
     """Yield the number of each second started after the deadline, with the last sample taken before it."""
     allowed_ns = ALLOWED_MS * second_ns / 1_000
     second = 0
-    while last_ns + allowed_ns + second * second_ns < until_ns:
-        due_ns = last_ns + allowed_ns + second * second_ns
+    while last_move_ns + allowed_ns + second * second_ns < until_ns:
+        due_ns = last_move_ns + allowed_ns + second * second_ns
         second += 1
-        yield second, [sample for sample in after if sample.at_ns <= due_ns or sample is after[0]][-1]
+        yield second, [sample for sample in samples if sample.at_ns <= due_ns or sample is samples[0]][-1]
 
 
 def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Evidence:
@@ -104,6 +107,7 @@ def _stale_map_evidence(sample: MapSample, owners: list[str], second: int) -> Ev
 
 
 def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence]:
+    """Yield a violation for each request that began after `from_ns` and found no owner."""
     invoked_ns = dict[tuple[str, int], int]()
     for line in history:
         if line["type"] == "invoke":
@@ -117,16 +121,16 @@ def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence
             )
 
 
-def _redirected_s(history: Iterable[Line], last_ns: int, second_ns: float) -> int:
+def _redirected_s(history: Iterable[Line], last_move_ns: int, second_ns: float) -> int:
     """Count the seconds after the last move in which more than 1% of the requests were redirected."""
     by_second: dict[int, list[bool]] = {}
     for line in history:
-        if line["type"] == "ok" and line["time"] > last_ns > 0:
-            by_second.setdefault(int((line["time"] - last_ns) / second_ns), []).append(line["value"]["hops"] > 0)
+        if line["type"] == "ok" and line["time"] > last_move_ns > 0:
+            by_second.setdefault(int((line["time"] - last_move_ns) / second_ns), []).append(line["value"]["hops"] > 0)
     return sum(sum(redirected) > REDIRECTED_MAX * len(redirected) for redirected in by_second.values())
 
 
-def _coverage(records: Records, moves: list[Line], last_ns: int, until_ns: int) -> dict[str, bool]:
+def _coverage(records: Records, moves: list[Line], last_move_ns: int, until_ns: int) -> dict[str, bool]:
     events: dict[str, list[Line]] = {node: [] for node in NODES}
     for line in records.supervisor():
         if line["process"] in events and line["mono_ns"] <= until_ns:
@@ -140,7 +144,7 @@ def _coverage(records: Records, moves: list[Line], last_ns: int, until_ns: int) 
         f"each client received at least {REQUESTS_MIN} responses": all(
             count >= REQUESTS_MIN for count in responses.values()
         ),
-        "all nodes were running after the last move": last_ns > 0
+        "all nodes were running after the last move": last_move_ns > 0
         and all(
             node_events and node_events[-1]["event"] in ("started", "continued") for node_events in events.values()
         ),

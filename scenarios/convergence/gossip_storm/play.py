@@ -15,6 +15,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"slot": slot} for slot in rng.sample(range(SLOTS), REQUESTS)]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="full map in every message",

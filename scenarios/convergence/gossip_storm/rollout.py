@@ -49,13 +49,14 @@ class Rollout:
         self._rolling = True
 
     async def restart_nodes(self) -> None:
+        """Move each node's ranges away, then emit the trace event that triggers its restart."""
         args = self._process.args
         await asyncio.sleep(args["first_ms"] / 1_000)
         epochs = count(1)
         last_restarted = self._nodes[-1]
         for node in self._nodes[: args["restarts"]]:
-            async with asyncio.TaskGroup() as turn:
-                turn.create_task(asyncio.sleep(args["every_ms"] / 1_000))
+            async with asyncio.TaskGroup() as restart_interval:
+                restart_interval.create_task(asyncio.sleep(args["every_ms"] / 1_000))
                 for range_, owner in enumerate(self._actual.owners):
                     if owner == node:
                         await self._move(range_, Claim(next(epochs), last_restarted), node)

@@ -59,6 +59,7 @@ class SlotCache:
         return self._nodes[slot]
 
     def moved(self, slot: int, to: str) -> None:
+        """Apply a MOVED redirect for one slot."""
         self._nodes[slot] = to
 
     def replace(self, owners: Iterable[str]) -> None:

@@ -17,20 +17,23 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, read_f
 
 REGIONS = ("europe", "america")
 NODES = 6
-TOGETHER_MS = 300
-WHOLE = "profile"
+TOGETHER_MS = 300  # two updates at most this far apart count as concurrent
+WHOLE = "profile"  # the column that holds the whole profile as JSON
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    users = [one["user"] for one in records.truth()["workload"]]
+    """Check that every acknowledged profile update reached the replicas and was kept."""
+    users = [item["user"] for item in records.truth()["workload"]]
     changes = {region: [line for line in records.history(region) if line["f"] == "set"] for region in REGIONS}
-    middle, end = ([line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night"))
+    first_dump, second_dump = (
+        [line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night")
+    )
     lost = [
-        *_lost_writes(changes, middle, 1, "lost_field"),
-        *_lost_writes({"europe": changes["europe"]}, end, 2, "lost_later_write"),
+        *_lost_writes(changes, first_dump, 1, "lost_field"),
+        *_lost_writes({"europe": changes["europe"]}, second_dump, 2, "lost_later_write"),
     ]
     concurrent = _count_concurrent_updates(changes, TOGETHER_MS * params.scale * 1e6)
-    followed = sum(_is_of_round(line, "ok", 2) for line in changes["europe"])
+    later_updates = sum(_is_of_round(line, "ok", 2) for line in changes["europe"])
     times = [line["time"] for lines in changes.values() for line in lines]
     injected = {
         line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(times, default=0)
@@ -38,12 +41,12 @@ def judge(records: Records, params: Params) -> Judgement:
     coverage = {
         "clock skew and latency were injected before the first write": injected >= {"skew", "slow"},
         "both regions updated every profile concurrently": len(users) > 0 and concurrent == len(users),
-        "Europe updated every email after reading America's update": len(users) > 0 and followed == len(users),
+        "Europe updated every email after reading America's update": len(users) > 0 and later_updates == len(users),
     }
     finished = {
-        "every replica was dumped after each round": {len(middle), len(end)} == {NODES},
-        "all writes were acknowledged before the dumps": _acked_before_dump(changes, middle, 1)
-        and _acked_before_dump(changes, end, 2),
+        "every replica was dumped after each round": {len(first_dump), len(second_dump)} == {NODES},
+        "all writes were acknowledged before the dumps": _acked_before_dump(changes, first_dump, 1)
+        and _acked_before_dump(changes, second_dump, 2),
     }
     fields = sum(evidence.rule == "lost_field" for evidence in lost)
     conflicts = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODES + 1))
@@ -111,4 +114,4 @@ def _count_concurrent_updates(changes: Mapping[str, list[Line]], within_ns: floa
         {line["value"]["user"]: line["time"] for line in changes[region] if _is_of_round(line, "invoke", 1)}
         for region in REGIONS
     ]
-    return sum(abs(at - times[1][user]) < within_ns for user, at in times[0].items() if user in times[1])
+    return sum(abs(time_ns - times[1][user]) < within_ns for user, time_ns in times[0].items() if user in times[1])

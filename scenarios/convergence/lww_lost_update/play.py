@@ -14,6 +14,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"user": f"user-{number:03d}"} for number in rng.sample(range(1_000), USERS)]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="per-field columns with skewed clocks",

@@ -76,9 +76,11 @@ class Profiles:
     async def _put(self, user: str, column: str, cell: Cell) -> Reply:
         """Write a cell until it is acknowledged. Every retry uses the same timestamp."""
         values = {column: cell.value}
-        over = {column: cell.over}
+        replaced_stamps = {column: cell.over}
         while True:
-            reply = await self._store.write(self._node, user, values, LOCAL_QUORUM, cell.stamp, TIMEOUT_MS, over)
+            reply = await self._store.write(
+                self._node, user, values, LOCAL_QUORUM, cell.stamp, TIMEOUT_MS, replaced_stamps
+            )
             if reply.outcome == "ok":
                 return reply
             await self._store.back_off()

@@ -30,7 +30,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
 BACKEND = "db"
-REGISTERS = "kv"
+REGISTERS = "kv"  # the Raft backend, which holds the registers for conditional updates
 EUROPE = "eu"
 _POLL_S = 0.05
 
@@ -57,6 +57,7 @@ class Region:
         self._region: str = process.args["region"]
 
     async def run(self) -> None:
+        """Run both rounds of updates on schedule. Europe also reads the profiles back."""
         args = self._process.args
         start_s = asyncio.get_running_loop().time()
         async with asyncio.TaskGroup() as updates:
@@ -91,12 +92,13 @@ class Region:
         history = self._process.history
         granularity = self._process.toggle("granularity")
         index = history.invoke("see", {"user": user, "round": round_})
-        found = {
+        profile = {
             field: await self._profiles.read(user, field, granularity) or "nothing" for field in ("email", "phone")
         }
-        history.ok(index, "see", {"user": user, "round": round_, **found})
+        history.ok(index, "see", {"user": user, "round": round_, **profile})
 
     async def _change(self, user: str, field: str, value: str, round_: int) -> None:
+        """Update one field of a profile and record the write in the history."""
         process = self._process
         details = {"user": user, "field": field, "value": value, "round": round_}
         index = process.history.invoke("set", details)

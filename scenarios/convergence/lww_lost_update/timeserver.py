@@ -29,9 +29,9 @@ async def measure_offset_us(process: Process, server: Caller) -> int:
     return (sent_us + process.wall_us()) // 2 - int(response.body["wall_us"])
 
 
-async def sync_clock(process: Process, server: str, tell: Any) -> None:
-    """Poll the server forever and pass each measured offset to the `tell` callback."""
+async def sync_clock(process: Process, server: str, on_offset: Any) -> None:
+    """Poll the server forever and pass each measured offset to the `on_offset` callback."""
     caller = Caller(process.socket_of(server))
     while True:
-        tell(await measure_offset_us(process, caller))
+        on_offset(await measure_offset_us(process, caller))
         await asyncio.sleep(POLL_INTERVAL_S)

@@ -29,10 +29,10 @@ class PeerSession:
         self._names = editors(process.toggle("edits"))
         self._site = self._names.index(process.name)
         self._peer = Peer(self._site, len(self._names), draft(process.args["workload"]))
-        self._own: list[Request] = []
-        self._left: set[int] = set()
+        self._local_requests: list[Request] = []
+        self._finished_sites: set[int] = set()
         self._new_request = asyncio.Condition()
-        self._wrote = asyncio.Event()
+        self._has_edited = asyncio.Event()
 
     @property
     def text(self) -> str:
@@ -64,8 +64,8 @@ class PeerSession:
         self._check_settled()
 
     def _add_own_request(self, request: Request) -> None:
-        self._own.append(request)
-        self._wrote.set()
+        self._local_requests.append(request)
+        self._has_edited.set()
         self._process.tasks.create_task(self._notify_waiters())
 
     async def _notify_waiters(self) -> None:
@@ -75,11 +75,12 @@ class PeerSession:
     async def _handle_follow(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Long-poll handler: return the local operations after the first `after`, waiting until there is one."""
         async with self._new_request:
-            await self._new_request.wait_for(lambda: len(self._own) > args["after"])
-        return OK, {"requests": msgspec.to_builtins(self._own[args["after"] :])}
+            await self._new_request.wait_for(lambda: len(self._local_requests) > args["after"])
+        return OK, {"requests": msgspec.to_builtins(self._local_requests[args["after"] :])}
 
     async def _follow(self, name: str) -> None:
-        await self._wrote.wait()
+        """Poll another editor forever and apply its operations."""
+        await self._has_edited.wait()
         caller = Caller(self._process.socket_of(name))
         received = 0
         while True:
@@ -94,12 +95,13 @@ class PeerSession:
 
     def _record_received_request(self, request: Request) -> None:
         """Trace a remote operation. `pending` is the number of local operations that its author had not seen."""
-        unseen = len(self._own) - request.seen[self._site]
+        unseen = len(self._local_requests) - request.seen[self._site]
         self._process.trace("text.heard", by=self._names[request.site], keys=request.keys, pending=unseen)
         if request.last:
-            self._left.add(request.site)
+            self._finished_sites.add(request.site)
 
     def _check_settled(self) -> None:
-        own = {self._site} if self._own and self._own[-1].last else set()
-        if len(self._left | own) == len(self._names):
+        """Set `settled` once every editor has finished."""
+        own = {self._site} if self._local_requests and self._local_requests[-1].last else set()
+        if len(self._finished_sites | own) == len(self._names):
             self.settled.set()

@@ -32,7 +32,7 @@ class ServerSession:
         self._process = process
         self._docs = docs
         self._client = Client(process.name, "")
-        self._left: set[str] = set()
+        self._finished_editors: set[str] = set()
         self._send_wakeup = asyncio.Event()
         self._has_diverged = False
         self._is_loading = False
@@ -70,7 +70,7 @@ class ServerSession:
     async def _load(self) -> None:
         body = (await self._docs.call_until_answered("open", by=self._process.name)).body
         self._client = Client(self._process.name, body["text"], body["revision"], body["number"])
-        self._left.update(body["left"])
+        self._finished_editors.update(body["left"])
 
     async def _reload(self) -> None:
         """Reload the document after diverging. No submission may be in flight, or it would be applied twice."""
@@ -103,6 +103,7 @@ class ServerSession:
                 await self._docs.call_until_answered("submit", submission=msgspec.to_builtins(submission))
 
     async def _follow(self) -> None:
+        """Poll the server's log forever and apply each entry."""
         while True:
             response = await self._docs.call_until_answered("follow", after=self._client.revision)
             for entry in msgspec.convert(response.body["entries"], list[Entry]):
@@ -118,9 +119,10 @@ class ServerSession:
             self._process.trace("text.heard", by=entry.by, keys=entry.keys, pending=self._client.pending)
         operation = self._client.receive(entry, self._policy)
         if entry.last:
-            self._left.add(entry.by)
+            self._finished_editors.add(entry.by)
         self.changed(operation)
 
     def _check_settled(self) -> None:
-        if self._left >= {*editors(self._process.toggle("edits"))}:
+        """Set `settled` once every editor has finished."""
+        if self._finished_editors >= {*editors(self._process.toggle("edits"))}:
             self.settled.set()

@@ -47,7 +47,7 @@ class Client:
         self._in_flight: Submission | None = None
         self._buffer: Operation = NOTHING
         self._base_revision: int | None = None  # base revision of the buffer when there is no local echo
-        self._keys = 0
+        self._buffered_keystrokes = 0
         self._leaves = False
 
     @property
@@ -57,7 +57,7 @@ class Client:
     @property
     def pending(self) -> int:
         """The number of keystrokes that the server has not acknowledged."""
-        return self._keys + (self._in_flight.keys if self._in_flight is not None else 0)
+        return self._buffered_keystrokes + (self._in_flight.keys if self._in_flight is not None else 0)
 
     @property
     def leaves(self) -> bool:
@@ -67,7 +67,7 @@ class Client:
     @property
     def is_busy(self) -> bool:
         """Whether an operation is in flight or buffered."""
-        return self._in_flight is not None or self._keys > 0
+        return self._in_flight is not None or self._buffered_keystrokes > 0
 
     def edit(self, operation: Operation, policy: Policy, keys: int = 1) -> None:
         """Buffer a local edit. Without local echo nothing may be pending, since the user cannot see that text yet."""
@@ -76,7 +76,7 @@ class Client:
             self.text = apply(self.text, operation)
         self._base_revision = None if policy.echoes else self.revision
         self._buffer = compose(self._buffer, operation)
-        self._keys += keys
+        self._buffered_keystrokes += keys
 
     def leave(self) -> None:
         """Record that the user has finished typing."""
@@ -84,14 +84,16 @@ class Client:
 
     def submit(self) -> Submission | None:
         """Return the next submission, or None if there is nothing to send or one is already in flight."""
-        if self._in_flight is not None or not (self._keys or self._leaves):
+        if self._in_flight is not None or not (self._buffered_keystrokes or self._leaves):
             return None
         self._number += 1
         revision = self.revision if self._base_revision is None else self._base_revision
-        self._in_flight = Submission(self.name, self._number, revision, self._buffer, self._keys, self._leaves)
+        self._in_flight = Submission(
+            self.name, self._number, revision, self._buffer, self._buffered_keystrokes, self._leaves
+        )
         self._buffer = NOTHING
         self._base_revision = None
-        self._keys = 0
+        self._buffered_keystrokes = 0
         self._leaves = False
         return self._in_flight
 
@@ -112,10 +114,10 @@ class Client:
         """Transform a remote operation and the pending ones against each other. The remote insert wins ties."""
         if self._in_flight is not None:
             in_flight = self._in_flight.operation
-            moved = transform(in_flight, operation, first=not policy.breaks_ties)
+            transformed = transform(in_flight, operation, first=not policy.breaks_ties)
             operation = transform(operation, in_flight, first=policy.breaks_ties)
-            self._in_flight = msgspec.structs.replace(self._in_flight, operation=moved)
-        moved = transform(self._buffer, operation, first=not policy.breaks_ties)
+            self._in_flight = msgspec.structs.replace(self._in_flight, operation=transformed)
+        transformed = transform(self._buffer, operation, first=not policy.breaks_ties)
         operation = transform(operation, self._buffer, first=policy.breaks_ties)
-        self._buffer = moved
+        self._buffer = transformed
         return operation

@@ -35,37 +35,38 @@ class DocServer:
     def __init__(self, process: Process, ledger: Ledger) -> None:
         self._process = process
         self._ledger = ledger
-        self._order = OperationLog(draft(process.args["workload"]))
+        self._log = OperationLog(draft(process.args["workload"]))
         self._published = 0  # entries that are in the ledger and may be sent to followers
-        self._left: set[str] = set()
+        self._finished_editors: set[str] = set()
         self._saved: set[str] = set()
         self._changed = asyncio.Condition()
         self._trace_text()
 
     async def open(self, args: dict[str, Any]) -> Reply:
         """Return the document, the caller's last sequence number, and the editors that have left."""
-        order = self._order
+        log = self._log
         return OK, {
-            "text": order.text,
-            "revision": order.revision,
-            "number": order.number_of(args["by"]),
-            "left": sorted(self._left),
+            "text": log.text,
+            "revision": log.revision,
+            "number": log.number_of(args["by"]),
+            "left": sorted(self._finished_editors),
         }
 
     async def submit(self, args: dict[str, Any]) -> Reply:
+        """Append an editor's operation to the log and publish it. Duplicates are ignored."""
         submission = msgspec.convert(args["submission"], Submission)
-        entry = self._order.append(submission)
+        entry = self._log.append(submission)
         if entry is None:
             return OK, {}
-        revision = self._order.revision
-        text = self._order.text
+        revision = self._log.revision
+        text = self._log.text
         self._trace_text()
         await self._ledger.append(
             "edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry)
         )
-        if entry.last and entry.by not in self._left:
-            self._left.add(entry.by)
-            if self._left >= {*editors(self._process.toggle("edits"))}:
+        if entry.last and entry.by not in self._finished_editors:
+            self._finished_editors.add(entry.by)
+            if self._finished_editors >= {*editors(self._process.toggle("edits"))}:
                 await self._ledger.append("settled", revision=revision, text=text)
         await self._publish(revision)
         return OK, {}
@@ -80,14 +81,15 @@ class DocServer:
         after = args["after"]
         async with self._changed:
             await self._changed.wait_for(lambda: self._published > after)
-        return OK, {"entries": msgspec.to_builtins(self._order.entries[after : self._published])}
+        return OK, {"entries": msgspec.to_builtins(self._log.entries[after : self._published])}
 
     async def save(self, args: dict[str, Any]) -> Reply:
+        """Save an editor's text. Respond with a conflict if the `save` setting rejects it."""
         by = args["by"]
         text = args["text"]
-        accepted = self._process.toggle("save") == "last_wins" or text == self._order.text
-        kept = text if accepted else self._order.text
-        await self._ledger.append("saved" if accepted else "refused", by=by, text=kept)
+        accepted = self._process.toggle("save") == "last_wins" or text == self._log.text
+        saved_text = text if accepted else self._log.text
+        await self._ledger.append("saved" if accepted else "refused", by=by, text=saved_text)
         async with self._changed:
             self._saved.add(by)
             self._changed.notify_all()
@@ -100,4 +102,4 @@ class DocServer:
         return OK, {}
 
     def _trace_text(self) -> None:
-        self._process.trace("text.shown", text=self._order.text, revision=self._order.revision)
+        self._process.trace("text.shown", text=self._log.text, revision=self._log.revision)

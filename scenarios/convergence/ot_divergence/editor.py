@@ -84,6 +84,7 @@ class Typist:
         self._clock = asyncio.get_running_loop().time
 
     async def type_all(self) -> None:
+        """Type the planned keystrokes at a steady pace, and wait until all have been applied."""
         args = self._process.args
         before = self._session.text
         due_s = self._clock() + args["begins_ms"] / 1_000
@@ -120,6 +121,7 @@ class Typist:
         self._advance()
 
     def _advance(self) -> None:
+        """Record acknowledgments, apply queued keystrokes if editing is allowed, and trace the text."""
         session = self._session
         self._record_acks()
         if self._queued and not session.is_locked:

@@ -46,10 +46,10 @@ def build_plan(workload: Workload, author: str, edits: str) -> Plan:
 
     With "one_word", alice inserts after the draft's first word, bob deletes that word, and carol inserts before it.
     """
-    own = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
+    keystrokes = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
     if edits == "both_ends":
-        return Plan(own, at_end=author == "bob")
-    written = tuple(keystroke for keystroke in own if keystroke.do == "insert")
+        return Plan(keystrokes, at_end=author == "bob")
+    written = tuple(keystroke for keystroke in keystrokes if keystroke.do == "insert")
     if edits == "one_place":
         return Plan(written)
     first = next((item["word"] for item in workload if item["by"] == "draft"), "")
@@ -61,9 +61,9 @@ def build_plan(workload: Workload, author: str, edits: str) -> Plan:
 def find_caret(text: str, plan: Plan, written: Sequence[str]) -> int:
     """Return the position after the last written word that is still in the text, or else the starting position."""
     for word in (*reversed(written), plan.behind):
-        at = _find(text, word) if word else None
-        if at is not None:
-            return at + len(word) + 1
+        offset = _find(text, word) if word else None
+        if offset is not None:
+            return offset + len(word) + 1
     return len(text) if plan.at_end else 0
 
 
@@ -71,8 +71,8 @@ def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | Non
     """Convert a keystroke into an operation. Return None if the word to delete is not in the text."""
     if keystroke.do == "insert":
         return normalize((caret, f"{keystroke.word} "))
-    at = _find(text, keystroke.word)
-    return None if at is None else normalize((at, -len(keystroke.word) - 1))
+    offset = _find(text, keystroke.word)
+    return None if offset is None else normalize((offset, -len(keystroke.word) - 1))
 
 
 def is_applied(keystroke: Keystroke, text: str) -> bool:
@@ -82,5 +82,5 @@ def is_applied(keystroke: Keystroke, text: str) -> bool:
 
 def _find(text: str, word: str) -> int | None:
     """Return the offset of a whole word followed by a space, or None."""
-    at = f" {text}".find(f" {word} ")
-    return None if at < 0 else at
+    offset = f" {text}".find(f" {word} ")
+    return None if offset < 0 else offset

@@ -51,6 +51,7 @@ def _insert(result: list[Part], text: str) -> None:
 
 
 def apply(text: str, operation: Operation) -> str:
+    """Return the text that results from applying an operation."""
     at = 0
     result = []
     for part in operation:
@@ -63,20 +64,20 @@ def apply(text: str, operation: Operation) -> str:
     return "".join(result) + text[at:]
 
 
-def map_position(place: int, operation: Operation) -> int:
+def map_position(position: int, operation: Operation) -> int:
     """Map a position through an operation. Text inserted exactly at the position ends up after it."""
     at = 0  # position in the resulting text
-    left = place
+    remaining = position
     for part in operation:
         if isinstance(part, str):
-            if not left:
+            if not remaining:
                 break
             at += len(part)
         else:
-            length = min(abs(part), left)
-            left -= length
+            length = min(abs(part), remaining)
+            remaining -= length
             at += length if part > 0 else 0
-    return at + left
+    return at + remaining
 
 
 def transform(operation: Operation, over: Operation, *, first: bool) -> Operation:
@@ -134,6 +135,7 @@ class _PartCursor:
 
     @property
     def left(self) -> bool:
+        """Whether any parts remain."""
         return self._next < len(self._parts)
 
     @property

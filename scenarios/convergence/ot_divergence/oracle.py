@@ -20,6 +20,7 @@ CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that all copies of the document converged and that the saved text has the right words."""
     edits = params.toggles["edits"]
     by_server = params.toggles["topology"] == "server"
     editors = ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
@@ -86,8 +87,8 @@ def _expected_keystrokes(
             for name in ("alice", "carol")
         }
         return first | {("bob", "delete", next((item["word"] for item in workload if item["by"] == "draft"), ""))}
-    every = {(item["by"], item["do"], item["word"]) for item in workload if item["by"] in editors}
-    return {one for one in every if edits == "both_ends" or one[1] == "insert"}
+    keystrokes = {(item["by"], item["do"], item["word"]) for item in workload if item["by"] in editors}
+    return {keystroke for keystroke in keystrokes if edits == "both_ends" or keystroke[1] == "insert"}
 
 
 def _typed_keystrokes(typed: Mapping[str, list[Line]]) -> set[tuple[str, str, str]]:
@@ -100,6 +101,7 @@ def _typed_keystrokes(typed: Mapping[str, list[Line]]) -> set[tuple[str, str, st
 
 
 def _once_each(docs: list[Line]) -> bool:
+    """Return whether the server's ledger has at least one record and no duplicates."""
     counts = Counter((line["kind"], line.get("by"), line.get("number")) for line in docs)
     return set(counts.values()) == {1}
 
@@ -122,13 +124,13 @@ def _text(line: Line) -> str:
 
 def _diverged_texts(final: Mapping[str, Line]) -> Iterator[Evidence]:
     """Yield one violation for each distinct text after the first."""
-    known: dict[str, str] = {}
+    holder_by_text: dict[str, str] = {}
     for name, line in reversed([*final.items()]):  # the server's text comes first and is the reference
         text = _text(line)
-        if text not in known and known:
-            other, other_name = next(iter(known.items()))
+        if text not in holder_by_text and holder_by_text:
+            other, other_name = next(iter(holder_by_text.items()))
             at = next(
-                (i for i, (one, two) in enumerate(zip(text, other, strict=False)) if one != two),
+                (i for i, (ours, theirs) in enumerate(zip(text, other, strict=False)) if ours != theirs),
                 min(len(text), len(other)),
             )
             around = slice(max(0, at - CONTEXT_CHARS), at + CONTEXT_CHARS)
@@ -139,7 +141,7 @@ def _diverged_texts(final: Mapping[str, Line]) -> Iterator[Evidence]:
                 f"at character {at}, {name} has {text[around]!r} but {other_name} has {other[around]!r}",
                 subjects=(name,),
             )
-        known.setdefault(text, name)
+        holder_by_text.setdefault(text, name)
 
 
 def _wrong_words(workload: list[dict[str, str]], typed: Mapping[str, list[Line]], saved: Line) -> Iterator[Evidence]:

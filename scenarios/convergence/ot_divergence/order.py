@@ -59,10 +59,10 @@ class OperationLog:
 
     def append(self, submission: Submission) -> Entry | None:
         """Transform and append a submission. Return None if it is a duplicate."""
-        known = self._numbers.get(submission.by, 0)
-        assert submission.number <= known + 1, "an editor must submit operations in sequence"
+        last_number = self._numbers.get(submission.by, 0)
+        assert submission.number <= last_number + 1, "an editor must submit operations in sequence"
         assert submission.revision <= self.revision, "an operation cannot be based on a future revision"
-        if submission.number <= known:
+        if submission.number <= last_number:
             return None
         operation = submission.operation
         for entry in self.entries[submission.revision :]:

@@ -58,8 +58,11 @@ class Peer:
         return applied
 
     def _is_ready(self, request: Request) -> bool:
-        own = request.seen[request.site] == self.seen[request.site]
-        return own and all(required <= applied for required, applied in zip(request.seen, self.seen, strict=True))
+        """Return whether every operation that causally precedes the request has been applied."""
+        is_next_from_author = request.seen[request.site] == self.seen[request.site]
+        return is_next_from_author and all(
+            required <= applied for required, applied in zip(request.seen, self.seen, strict=True)
+        )
 
     def _apply(self, request: Request) -> Operation:
         self._requests[request.site].append(request)

@@ -1,4 +1,4 @@
-"""The interface between an editor and its collaborators, implemented by `by_server` and `by_peers`."""
+"""The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`."""
 
 from __future__ import annotations
 
@@ -37,9 +37,11 @@ class Session(Protocol):
     def is_locked(self) -> bool:
         """Whether local edits are currently blocked."""
 
-    async def open(self) -> None: ...
+    async def open(self) -> None:
+        """Connect to the shared document and start receiving remote edits."""
 
-    def edit(self, operation: Operation, keys: int) -> None: ...
+    def edit(self, operation: Operation, keys: int) -> None:
+        """Submit a local edit that combines `keys` keystrokes."""
 
     def leave(self) -> None:
         """Announce that the user has finished typing."""

@@ -26,15 +26,16 @@ class RaftInventory:
         await self._kv.txn((Compare(self._stock, "create", "=", 0),), (Put(self._stock, str(units)),))
 
     async def sell(self, order: str) -> bool:
+        """Sell one unit. Return False if the stock is sold out."""
         receipt = f"{self._prefix}order/{order}"
         while await self._kv.get(receipt) is None:
             entry = await self._kv.get(self._stock)
             assert entry is not None
-            left = int(entry.value) - 1
-            if left < 0:
+            remaining = int(entry.value) - 1
+            if remaining < 0:
                 return False
             unchanged = Compare(self._stock, "mod", "=", entry.mod_revision)
-            await self._kv.txn((unchanged,), (Put(self._stock, str(left)), Put(receipt, "sold")))
+            await self._kv.txn((unchanged,), (Put(self._stock, str(remaining)), Put(receipt, "sold")))
         return True
 
     async def look(self) -> dict[str, Any]:

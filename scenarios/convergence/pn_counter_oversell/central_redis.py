@@ -30,29 +30,31 @@ STOCK_UP = "return redis.call('SETNX', KEYS[1], ARGV[1])"
 class RedisInventory:
     """Inventory in Redis, under the run's key `prefix`. Methods may raise `Refused` or `OutcomeUnknown`."""
 
-    def __init__(self, port: RedisClient, prefix: str, patience_ms: float) -> None:
-        self._port = port
+    def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
+        self._redis = redis
         self._prefix = prefix
         self._stock = f"{prefix}stock"
-        self._timeout_s = patience_ms / 1_000
+        self._timeout_s = timeout_ms / 1_000
         self._reads = 0
 
     async def stock_up(self, units: int) -> None:
         """Initialize the stock, unless another shop already has."""
-        await self._port.script(STOCK_UP, (self._stock,), units)
+        await self._redis.script(STOCK_UP, (self._stock,), units)
 
     async def sell(self, order: str) -> bool:
+        """Sell one unit. Return False if the stock is sold out."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                return bool(await self._port.script(SELL, (self._stock, f"{self._prefix}order/{order}")))
+                return bool(await self._redis.script(SELL, (self._stock, f"{self._prefix}order/{order}")))
         except (RedisError, OSError, TimeoutError) as error:
             raise OutcomeUnknown(f"no response from Redis: {error}") from None
 
     async def look(self) -> dict[str, Any]:
+        """Return the current stock. Every read is up to date, so each one counts as a sync."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                left = int(await self._port.get(self._stock) or 0)
+                remaining = int(await self._redis.get(self._stock) or 0)
         except (RedisError, OSError, TimeoutError) as error:
             raise Refused(f"no response from Redis: {error}") from None
         self._reads += 1
-        return {"stock": left, "may_sell": left, "exchanges": self._reads}
+        return {"stock": remaining, "may_sell": remaining, "exchanges": self._reads}

@@ -61,9 +61,9 @@ class BoundedCounter(msgspec.Struct, frozen=True):
 
     def rights_of(self, replica: str) -> int:
         """Return how much a replica may decrement without coordination. Its own stale state can only underestimate."""
-        got = sum(given.get(replica, 0) for given in self.rights.values())
-        gave = sum(count for receiver, count in self.rights.get(replica, {}).items() if receiver != replica)
-        return got - gave - self.taken.get(replica, 0)
+        received = sum(given.get(replica, 0) for given in self.rights.values())
+        transferred = sum(count for receiver, count in self.rights.get(replica, {}).items() if receiver != replica)
+        return received - transferred - self.taken.get(replica, 0)
 
     def add(self, replica: str, count: int) -> Self:
         """Add stock and give the replica the rights to it."""

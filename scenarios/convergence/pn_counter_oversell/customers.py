@@ -57,10 +57,10 @@ class Customers:
     def _schedule(self) -> Iterable[tuple[float, Order]]:
         """Return (seconds from the start, order) pairs in chronological order."""
         result = []
-        lasts_s = self._args["lasts_ms"] / 1_000
+        duration_s = self._args["lasts_ms"] / 1_000
         for shop, count in zip(SHOPS, map(int, self._args["customers"].split("+")), strict=True):
             orders = [order for order in self._args["orders"] if order["shop"] == shop][:count]
-            result += [(lasts_s * i / count, order) for i, order in enumerate(orders)]
+            result += [(duration_s * i / count, order) for i, order in enumerate(orders)]
         return sorted(result, key=lambda due: due[0])
 
     async def retry_orders(self) -> None:
@@ -104,7 +104,7 @@ class Customers:
     async def wait_for_sync(self) -> None:
         """Wait for two more syncs per shop. The first may already be in progress and miss the latest sales."""
         before = await self.read_pages()
-        now = dict[str, int]()
-        while any(now.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
+        sync_counts = dict[str, int]()
+        while any(sync_counts.get(shop, 0) < before.get(shop, 0) + 2 for shop in SHOPS):
             await asyncio.sleep(_POLL_S)
-            now = await self.read_pages()
+            sync_counts = await self.read_pages()

@@ -18,15 +18,16 @@ UNITS = 20
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that the shops neither oversold the stock nor left it unsold while rejecting orders."""
     expected = _expected_orders(records.truth()["workload"], params.toggles["customers"])
     history = records.history("customers")
-    packed = records.ledger("warehouse")
+    warehouse_ledger = records.ledger("warehouse")
     placed = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
     pages = {
         shop: [line for line in history if _is_page_read(line) and line["value"]["shop"] == shop] for shop in SHOPS
     }
-    last = _last_responses(history)
-    confirmed = {order: line for order, line in last.items() if line["type"] == "ok"}
+    last_responses = _last_responses(history)
+    confirmed = {order: line for order, line in last_responses.items() if line["type"] == "ok"}
     first = {line["value"]["order"]: line for line in reversed(placed)}
     coverage = {
         "all orders were placed during the partition": len(expected) > 0
@@ -36,29 +37,32 @@ def judge(records: Records, params: Params) -> Judgement:
             _stock_before_customers(pages[shop], placed) == UNITS for shop in SHOPS
         ),
     }
-    arrived = Counter(line["order"] for line in packed)
+    arrived = Counter(line["order"] for line in warehouse_ledger)
     finished = {
         "every order got a response, and the shops synced afterwards": records.all_done()
-        and last.keys() == expected.keys(),
+        and last_responses.keys() == expected.keys(),
         "the warehouse received each confirmed order once": arrived == dict.fromkeys(confirmed, 1),
     }
-    missing = [line for line in packed if line["kind"] == "missing"]
-    left = UNITS - sum(line["kind"] == "packed" for line in packed)
+    missing = [line for line in warehouse_ledger if line["kind"] == "missing"]
+    units_left = UNITS - sum(line["kind"] == "packed" for line in warehouse_ledger)
     violations = (*map(_oversold, missing), *_below_zero(pages))
     if all(finished.values()):
-        violations += (*_miscounted(pages, UNITS - len(confirmed)), *_rejected_with_stock_left(last, left))
+        violations += (
+            *_miscounted(pages, UNITS - len(confirmed)),
+            *_rejected_with_stock_left(last_responses, units_left),
+        )
     metrics: dict[str, int | float] = {
         "confirmed": len(confirmed),
-        "sent_away": len(last) - len(confirmed),
-        "units_left": left,
+        "sent_away": len(last_responses) - len(confirmed),
+        "units_left": units_left,
     }
     for shop in SHOPS:
         metrics[f"{shop}_confirmed"] = sum(expected.get(order) == shop for order in confirmed)
         metrics[f"{shop}_shows"] = pages[shop][-1]["value"]["stock"] if pages[shop] else 0
     fix_checks: dict[str, bool] = {}
     if params.toggles["inventory"] != "pn" and len(expected) > UNITS:
-        fix_checks["at least one order was rejected"] = len(confirmed) < len(last)
-    return Judgement(violations, coverage, metrics, fix_checks, finished)
+        fix_checks["at least one order was rejected"] = len(confirmed) < len(last_responses)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _expected_orders(workload: list[dict[str, str]], customers: str) -> dict[str, str]:
@@ -118,19 +122,22 @@ def _below_zero(pages: dict[str, list[Line]]) -> Iterator[Evidence]:
             )
 
 
-def _miscounted(pages: dict[str, list[Line]], left: int) -> Iterator[Evidence]:
+def _miscounted(pages: dict[str, list[Line]], units_left: int) -> Iterator[Evidence]:
     for shop, lines in pages.items():
-        if (shown := lines[-1]["value"]["stock"]) != left:
+        if (shown := lines[-1]["value"]["stock"]) != units_left:
             yield Evidence(
                 "miscounted",
                 (lines[-1].where,),
-                f"{shop} shows a stock of {shown}, expected {left} (initial stock minus confirmed orders)",
+                f"{shop} shows a stock of {shown}, expected {units_left} (initial stock minus confirmed orders)",
                 subjects=(shop,),
             )
 
 
-def _rejected_with_stock_left(last: dict[str, Line], left: int) -> Iterator[Evidence]:
-    for line in [line for line in last.values() if line["type"] != "ok"][: max(0, left)]:
+def _rejected_with_stock_left(last_responses: dict[str, Line], units_left: int) -> Iterator[Evidence]:
+    for line in [line for line in last_responses.values() if line["type"] != "ok"][: max(0, units_left)]:
         yield Evidence(
-            "sent_away", (line.where,), f"an order was rejected although {left} units remain in stock", subjects=()
+            "sent_away",
+            (line.where,),
+            f"an order was rejected although {units_left} units remain in stock",
+            subjects=(),
         )

@@ -27,16 +27,16 @@ C = TypeVar("C", PnCounter, BoundedCounter)
 
 
 class Replica(Generic[C]):
-    """One shop's replica of the counter. `first` is the initial state, and `exchanges` counts completed syncs."""
+    """One shop's replica of the counter. `initial` is the initial state, and `exchanges` counts completed syncs."""
 
-    def __init__(self, process: Process, book: ShopDatabase, first: C) -> None:
+    def __init__(self, process: Process, database: ShopDatabase, initial: C) -> None:
         self.name = process.name
         self.exchanges = 0
         self._process = process
-        self._database = book
+        self._database = database
         self._peer = Caller(process.socket_of(process.args["peer"]))
-        self._saved = book.state()
-        self.counter: C = first if self._saved is None else msgspec.json.decode(self._saved, type=type(first))
+        self._saved = database.state()
+        self.counter: C = initial if self._saved is None else msgspec.json.decode(self._saved, type=type(initial))
 
     @property
     def methods(self) -> dict[str, Handler]:
@@ -44,6 +44,7 @@ class Replica(Generic[C]):
         return {"merge": self.merge}
 
     async def keep_exchanging(self) -> None:
+        """Sync with the peer every `exchange_ms`, ignoring failed attempts."""
         while True:
             try:
                 await self._exchange()
@@ -77,11 +78,11 @@ class Replica(Generic[C]):
             self._database.save_state(state)
             self._saved = state
 
-    def _sell(self, order: str, left: C) -> None:
-        """Adopt the decremented counter `left`, and persist it with the order if `saves=each_sale`."""
-        self.counter = left
+    def _sell(self, order: str, decremented: C) -> None:
+        """Adopt the decremented counter `decremented`, and persist it with the order if `saves=each_sale`."""
+        self.counter = decremented
         if self._process.toggle("saves") == "each_sale":
-            self._saved = msgspec.json.encode(left)
+            self._saved = msgspec.json.encode(decremented)
             self._database.confirm(order, self._saved)
 
 
@@ -123,10 +124,10 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
     async def sell(self, order: str) -> bool:
         if self.counter.rights_of(self.name) == 0 and self._process.toggle("rights_transfer") == "on":
             await self._borrow()
-        left = self.counter.take(self.name)
-        if left is not None:
-            self._sell(order, left)
-        return left is not None
+        decremented = self.counter.take(self.name)
+        if decremented is not None:
+            self._sell(order, decremented)
+        return decremented is not None
 
     async def look(self) -> dict[str, Any]:
         return {"stock": self.counter.value, "may_sell": self.counter.rights_of(self.name), "exchanges": self.exchanges}
@@ -136,6 +137,7 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
         return {**super().methods, "lend": self.lend}
 
     async def _borrow(self) -> None:
+        """Request more rights from the peer."""
         try:
             self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
         except (OutcomeUnknown, Unreached):  # if the transfer did happen, the next sync delivers it

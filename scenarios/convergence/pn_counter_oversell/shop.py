@@ -38,15 +38,18 @@ WAREHOUSE = "warehouse"
 class Stock(Protocol):
     """A shop's inventory. Methods raise `Refused` on definite failure, and `OutcomeUnknown` otherwise."""
 
-    async def sell(self, order: str) -> bool: ...
+    async def sell(self, order: str) -> bool:
+        """Sell one unit for an order. Return False if none is available."""
 
-    async def look(self) -> dict[str, Any]: ...
+    async def look(self) -> dict[str, Any]:
+        """Return the stock, the units that this shop may sell, and the number of completed syncs."""
 
 
 class CentralStock(Stock, Protocol):
     """An inventory with a single count that all shops share."""
 
-    async def stock_up(self, units: int) -> None: ...
+    async def stock_up(self, units: int) -> None:
+        """Initialize the stock, unless another shop already has."""
 
 
 async def main(process: Process) -> None:
@@ -84,9 +87,9 @@ async def _open_central(process: Process) -> CentralStock | None:
         from cluster.backends.redis.client import RedisClient
         from scenarios.convergence.pn_counter_oversell.central_redis import RedisInventory
 
-        port = RedisClient(process.backends[REDIS][0])
-        await port.ping()
-        return RedisInventory(port, process.key_prefix, timeout_ms)
+        redis = RedisClient(process.backends[REDIS][0])
+        await redis.ping()
+        return RedisInventory(redis, process.key_prefix, timeout_ms)
     return None
 
 
@@ -100,14 +103,15 @@ def _with_initial_stock(counter: C, units: dict[str, int]) -> C:
 class Shop:
     """The shop's RPC handlers for customers."""
 
-    def __init__(self, process: Process, stock: Stock, book: ShopDatabase) -> None:
+    def __init__(self, process: Process, stock: Stock, database: ShopDatabase) -> None:
         self._process = process
         self._stock = stock
-        self._database = book
+        self._database = database
         self._confirmed = asyncio.Event()
         self._confirmed.set()  # orders from before a restart may still be unsent
 
     async def buy(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Confirm an order if a unit is available. In a 503 response, `certain` means that nothing was sold."""
         order = args["order"]
         try:
             sold = self._database.has(order) or await self._stock.sell(order)

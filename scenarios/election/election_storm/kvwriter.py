@@ -42,7 +42,9 @@ class Writer:
         self._process = process
         self._kv = kv
         self._every_s = process.args["every_ms"] / 1_000
-        self._operations = [one for one in process.args["operations"] if one["writer"] == process.name]
+        self._operations = [
+            operation for operation in process.args["operations"] if operation["writer"] == process.name
+        ]
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()

@@ -22,10 +22,10 @@ from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, 
 WRITERS = ("w1", "w2", "w3")
 NODES = ("kv1", "kv2", "kv3", "kv4", "kv5")
 FLAP_MS = 10_000
-WINDOW_MS = 500
-BUDGET_MS = 1_500
+WINDOW_MS = 500  # the shortest period without an acknowledged write that counts as a gap
+BUDGET_MS = 1_500  # tolerated total length of the gaps
 REQUESTS_MIN = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
-DELAYED_MIN = 500
+DELAYED_MIN = 500  # messages that must be sent during the flap
 
 
 class Flap(msgspec.Struct, frozen=True):
@@ -40,6 +40,7 @@ class Flap(msgspec.Struct, frozen=True):
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that writes stayed available during the network flap and that the history is linearizable."""
     history = sorted((line for writer in WRITERS for line in records.history(writer)), key=lambda line: line["time"])
     flap = _find_flap(records, params.scale)
     result = judge_operations(_operations(history))
@@ -52,19 +53,19 @@ def judge(records: Records, params: Params) -> Judgement:
         "at least 500 messages were delayed": flap is not None and _messages_during_flap(records, flap) >= DELAYED_MIN,
         "the linearizability check was conclusive": not result.undecided,
     }
-    violations = [_not_linearizable(one, history) for one in result.findings]
+    violations = [_not_linearizable(finding, history) for finding in result.findings]
     if result.verdict != LINEARIZABLE and not violations:
         coverage["the linearizability check was conclusive"] = False
     if flap is None:
         return Judgement(tuple(violations), coverage, {})
     gaps = list(_gaps(history, flap, WINDOW_MS * params.scale * 1e6))
-    lost_ns = sum(until.data["time"] - since.data["time"] for since, until in gaps)
-    if lost_ns > BUDGET_MS * params.scale * 1e6:
+    unavailable_ns = sum(until.data["time"] - since.data["time"] for since, until in gaps)
+    if unavailable_ns > BUDGET_MS * params.scale * 1e6:
         violations += [
             evidence for gap in gaps for evidence in _gap_evidence(*gap, flap, WINDOW_MS * params.scale * 1e6)
         ]
     return Judgement(
-        tuple(violations), coverage, {"no_write_s": round(lost_ns / 1e9, 2), **_metrics(records, history, flap)}
+        tuple(violations), coverage, {"no_write_s": round(unavailable_ns / 1e9, 2), **_metrics(records, history, flap)}
     )
 
 

@@ -26,6 +26,8 @@ def _operation(writer: str, number: int, rng: random.Random) -> dict[str, Any]:
     return {"writer": writer, "f": "put", "key": key, "value": f"{writer}-{number}"}
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="timeouts above the round-trip time, without CheckQuorum",

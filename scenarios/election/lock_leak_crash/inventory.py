@@ -49,9 +49,10 @@ class Inventory:
         return await self._record("held", args)
 
     async def sell(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        left = self._unsold[_sku(args["unit"])]
-        if args["unit"] in left:
-            left.remove(args["unit"])
+        """Record a sale, even if the unit was already sold."""
+        unsold = self._unsold[_sku(args["unit"])]
+        if args["unit"] in unsold:
+            unsold.remove(args["unit"])
         return await self._record("sold", args)
 
     async def end(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -19,7 +19,7 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records
 VICTIM = "w1"
 SKU = "sku3"
 UNITS = 5
-LIMIT_NS = 3_000_000_000
+LIMIT_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
 TTL_NS = 2_000_000_000
 LATE_REQUESTS_MIN = 10
 _ENDS = ("sold", "released", "lost", "reaped")
@@ -27,24 +27,25 @@ _NEVER = 2**63
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that no hold leaked after the crash and that no unit was held or sold twice."""
     ledger = records.ledger("inventory")
     dump = records.ledger("dump")
     limit_ns = round(LIMIT_NS * params.scale)
-    deaths = _exit_times(records)
+    exit_times = _exit_times(records)
     spans = _hold_spans(ledger)
     violations = (
-        *_stranded(dump, deaths, limit_ns),
-        *_rejected_for_stranded_unit(ledger, spans, deaths, limit_ns),
+        *_stranded(dump, exit_times, limit_ns),
+        *_rejected_for_stranded_unit(ledger, spans, exit_times, limit_ns),
         *_sold_twice(ledger),
-        *_held_twice(spans, deaths),
+        *_held_twice(spans, exit_times),
         *_mismatched_sales(records.history("shopper"), ledger),
     )
-    died_ns = _first_death(records)
+    exited_ns = _first_death(records)
     late = [
-        line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > died_ns + limit_ns
+        line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > exited_ns + limit_ns
     ]
     coverage = {
-        "w1 exited holding exactly the five units of sku3": _units_held_at_death(records, died_ns) == _units(),
+        "w1 exited holding exactly the five units of sku3": _units_held_at_death(records, exited_ns) == _units(),
         "a checkout took more than twice the hold TTL": any(
             span.length_ns > 2 * TTL_NS * params.scale for span in spans
         ),
@@ -98,22 +99,22 @@ def _exit_times(records: Records) -> dict[str, int]:
     }
 
 
-def _died_ns(owner: str, deaths: dict[str, int]) -> int:
-    return deaths.get(owner.rpartition("/")[0], _NEVER)
+def _died_ns(owner: str, exit_times: dict[str, int]) -> int:
+    return exit_times.get(owner.rpartition("/")[0], _NEVER)
 
 
 def _first_death(records: Records) -> int:
     """Return the victim's first exit time, or `_NEVER` if no fault was injected into it."""
-    hit = any(line["target"] == VICTIM and line["phase"] == "landed" for line in records.faults())
+    was_faulted = any(line["target"] == VICTIM and line["phase"] == "landed" for line in records.faults())
     ends = records.deaths(VICTIM)
-    return ends[0] if hit and ends else _NEVER
+    return ends[0] if was_faulted and ends else _NEVER
 
 
-def _units_held_at_death(records: Records, died_ns: int) -> set[str]:
+def _units_held_at_death(records: Records, exited_ns: int) -> set[str]:
     """Return the units that the victim had acquired but not sold before its first exit."""
-    taken = {line["unit"] for line in records.trace(VICTIM, "hold.taken") if line["mono_ns"] < died_ns < _NEVER}
+    taken = {line["unit"] for line in records.trace(VICTIM, "hold.taken") if line["mono_ns"] < exited_ns < _NEVER}
     sold = {
-        line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < died_ns
+        line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < exited_ns
     }
     return taken - sold
 
@@ -122,7 +123,7 @@ def _units() -> set[str]:
     return {f"{SKU}.u{number}" for number in range(1, UNITS + 1)}
 
 
-def _stranded(dump: list[Line], deaths: dict[str, int], limit_ns: int) -> list[Evidence]:
+def _stranded(dump: list[Line], exit_times: dict[str, int], limit_ns: int) -> list[Evidence]:
     """Return a violation for each remaining hold whose owner exited more than `limit_ns` before the dump."""
     return [
         Evidence(
@@ -134,19 +135,19 @@ def _stranded(dump: list[Line], deaths: dict[str, int], limit_ns: int) -> list[E
         for line in dump
         if line["kind"] == "key"
         and line["key"].startswith("hold:")
-        and line["mono_ns"] - _died_ns(line["value"], deaths) > limit_ns
+        and line["mono_ns"] - _died_ns(line["value"], exit_times) > limit_ns
     ]
 
 
 def _rejected_for_stranded_unit(
-    ledger: list[Line], spans: list[_HoldSpan], deaths: dict[str, int], limit_ns: int
+    ledger: list[Line], spans: list[_HoldSpan], exit_times: dict[str, int], limit_ns: int
 ) -> list[Evidence]:
     violations = []
     for line in ledger:
         if line["kind"] != "refused":
             continue
         span = next(
-            (span for span in spans if _blocks_shopper(span, spans, line, _died_ns(span.owner, deaths) + limit_ns)),
+            (span for span in spans if _blocks_shopper(span, spans, line, _died_ns(span.owner, exit_times) + limit_ns)),
             None,
         )
         if span is not None:
@@ -158,10 +159,10 @@ def _rejected_for_stranded_unit(
     return violations
 
 
-def _blocks_shopper(span: _HoldSpan, spans: list[_HoldSpan], refused: Line, from_ns: int) -> bool:
+def _blocks_shopper(span: _HoldSpan, spans: list[_HoldSpan], rejection: Line, from_ns: int) -> bool:
     """Return whether a dead owner's hold blocked a purchase: it had not ended, and the unit was not held again."""
-    now_ns = refused["mono_ns"]
-    if not span.unit.startswith(f"{refused['sku']}.") or not from_ns < now_ns < span.until_ns:
+    now_ns = rejection["mono_ns"]
+    if not span.unit.startswith(f"{rejection['sku']}.") or not from_ns < now_ns < span.until_ns:
         return False
     return not any(other.unit == span.unit and span.from_ns < other.from_ns < now_ns for other in spans)
 
@@ -171,19 +172,19 @@ def _sold_twice(ledger: list[Line]) -> list[Evidence]:
     return [
         Evidence(
             "sold_twice",
-            (first.where, again.where),
-            f"{first['unit']}: sold by {first['owner']}, and again by {again['owner']}",
+            (first.where, duplicate.where),
+            f"{first['unit']}: sold by {first['owner']}, and again by {duplicate['owner']}",
             subjects=(first["unit"],),
         )
-        for first, again in repeats(sold, lambda line: line["unit"])
+        for first, duplicate in repeats(sold, lambda line: line["unit"])
     ]
 
 
-def _held_twice(spans: list[_HoldSpan], deaths: dict[str, int]) -> list[Evidence]:
+def _held_twice(spans: list[_HoldSpan], exit_times: dict[str, int]) -> list[Evidence]:
     """Return a violation for each hold that began while a running owner still held the same unit."""
     violations = []
     for i, span in enumerate(spans):
-        until_ns = min(span.until_ns, _died_ns(span.owner, deaths))
+        until_ns = min(span.until_ns, _died_ns(span.owner, exit_times))
         for other in spans[i + 1 :]:
             if other.unit == span.unit and other.from_ns < until_ns:
                 text = f"{span.unit}: held by {other.owner} while {span.owner} was running and had not released it"

@@ -42,6 +42,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="TTL without a heartbeat",

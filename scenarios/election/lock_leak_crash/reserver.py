@@ -72,6 +72,7 @@ class Reserver:
             del self._held[unit]
 
     async def _hold_one(self, sku: str, owner: str, purchase: str) -> str | None:
+        """Hold the first free unit of a product and return it, or return None if none is free."""
         for unit in (await self._inventory.call("stock", sku=sku)).body["units"]:
             if not await self._take_hold(unit, owner):
                 continue
@@ -94,6 +95,7 @@ class Reserver:
         return True
 
     async def _check_out(self, unit: str, owner: str, purchase: str, checkout: int) -> tuple[int, dict[str, Any]]:
+        """Wait `checkout` ticks, then sell the unit and release the hold."""
         async with self._extended_hold(unit, owner):
             await self._process.failpoint("inv.after_hold", unit=unit, owner=owner)
             await asyncio.sleep(checkout * self._process.args["tick_ms"] / 1_000)

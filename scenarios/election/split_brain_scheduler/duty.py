@@ -24,11 +24,14 @@ class LeaderStore(Protocol):
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
         """Try to acquire the lock. Return the fencing token, or None if the lock is held."""
 
-    async def extend(self, owner: str, ttl_ms: int) -> bool: ...
+    async def extend(self, owner: str, ttl_ms: int) -> bool:
+        """Reset the lock's TTL. Return False if the renewal did not succeed."""
 
-    async def release(self, owner: str) -> bool: ...
+    async def release(self, owner: str) -> bool:
+        """Release the lock. Return False if `owner` no longer held it."""
 
-    async def holder(self) -> str | None: ...
+    async def holder(self) -> str | None:
+        """Return the lock's current owner, or None."""
 
     async def record(self, entry: str) -> None:
         """Add an entry to the job log."""

@@ -50,9 +50,9 @@ class Mailer:
 
     async def fence(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Register a fencing token, so that lower tokens are rejected from now on."""
-        seen = self._check_token(args["token"])
-        if seen is not None:
-            return STALE, {"seen": seen}
+        higher_token = self._check_token(args["token"])
+        if higher_token is not None:
+            return STALE, {"seen": higher_token}
         await self._ledger.append("fenced", token=args["token"], caller=args["caller"])
         return OK, {}
 
@@ -63,10 +63,10 @@ class Mailer:
     async def execute(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Send one batch to recipients `first` to `last`. Respond with 412 if the fencing token is stale."""
         line = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
-        seen = self._check_token(args["token"])
-        if seen is not None:
-            await self._ledger.append("rejected", **line, seen=seen)
-            return STALE, {"seen": seen}
+        higher_token = self._check_token(args["token"])
+        if higher_token is not None:
+            await self._ledger.append("rejected", **line, seen=higher_token)
+            return STALE, {"seen": higher_token}
         await self._ledger.append("delivered", **line)
         self._sent.setdefault(f"{args['job']}@{args['slot']}", []).append(args["batch"])
         return OK, {}

@@ -17,6 +17,7 @@ OLD_LEADER = "s1"
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every scheduled email was sent exactly once."""
     jobs = records.truth()["workload"]
     ledger = records.ledger("mailer")
     delivered = [line for line in ledger if line["kind"] == "delivered"]
@@ -39,8 +40,8 @@ def judge(records: Records, params: Params) -> Judgement:
         fix_checks["the mailer rejected s1's request after the pause"] = any(
             line["caller"] == OLD_LEADER for line in rejected
         )
-    over = records.all_done()
-    violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, over=over))
+    all_done = records.all_done()
+    violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, all_done=all_done))
     callers = {line["caller"] for line in delivered}
     metrics: dict[str, int | float] = {
         "mails": sum(line["last"] - line["first"] + 1 for line in delivered),
@@ -48,7 +49,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "callers": len(callers),
         "pause_ms": round(_longest_pause_ms(records), 1),
     }
-    return Judgement(violations, coverage, metrics, fix_checks, {"all schedulers finished": over})
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished={"all schedulers finished": all_done})
 
 
 def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
@@ -57,12 +58,12 @@ def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
     return [
         Evidence(
             "mailed_twice",
-            (first.where, again.where),
+            (first.where, duplicate.where),
             f"{key}: sent by {first['caller']} with token {first['token']}, "
-            f"and again by {again['caller']} with token {again['token']}",
+            f"and again by {duplicate['caller']} with token {duplicate['token']}",
             subjects=(str(key.slot),),
         )
-        for (key, first), (_, again) in repeats(mails, lambda mail: mail[0])
+        for (key, first), (_, duplicate) in repeats(mails, lambda mail: mail[0])
     ]
 
 
@@ -79,8 +80,8 @@ def _mails(line: Line) -> list[_Mail]:
     return [_Mail(line["job"], line["slot"], recipient) for recipient in range(line["first"], line["last"] + 1)]
 
 
-def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, over: bool) -> list[Evidence]:
-    """Return violations for unexpected email and, once the schedulers have finished (`over`), for missing email."""
+def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, all_done: bool) -> list[Evidence]:
+    """Return violations for unexpected email and, once the schedulers have finished (`all_done`), for missing email."""
     planned = [
         _Mail(str(job["job"]), int(str(job["slot"])), recipient)
         for job in jobs
@@ -93,7 +94,7 @@ def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, over: bool)
     missed = [
         Evidence("never_mailed", ("truth.json",), f"{key}: never sent", subjects=(str(key.slot),))
         for key in missing
-        if over
+        if all_done
     ]
     extra = [
         Evidence("strange_mail", ("ledger/mailer.jsonl",), f"{key}: not in the workload", subjects=(str(key.slot),))

@@ -31,6 +31,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="Raft lock without fencing",
@@ -55,8 +57,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_v=1,
         why=(
-            "no leader is elected until the partition heals, "
-            "so the newsletter is only late; the old leader still repeats the slot 4 email"
+            "no leader is elected until the partition heals, which only delays the newsletter; "
+            "the old leader still sends one email twice"
         ),
     ),
     Metamorphic(

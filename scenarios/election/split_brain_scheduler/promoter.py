@@ -33,7 +33,7 @@ from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.process import Process
 
 PRIMARY = "redis"
-DECIDERS = {"fixed": "timeout", "phi": "akka"}
+DECIDERS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting -> failure detector algorithm
 
 
 async def main(process: Process) -> None:
@@ -48,13 +48,13 @@ class Promoter:
         self._process = process
         args = process.args
         urls = process.backends[PRIMARY]
-        self._old = RedisClient(urls[0])
-        self._new = RedisClient(urls[1])
-        self._new_address = urlsplit(urls[1])
+        self._old_primary = RedisClient(urls[0])
+        self._replica = RedisClient(urls[1])
+        self._replica_address = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
         self._others = [Caller(process.socket_of(name)) for name in args["others"]]
         self._detectors = {
-            kind: _detector(form, args["probe_ms"], args["timeout_ms"]) for kind, form in DECIDERS.items()
+            kind: _detector(decider, args["probe_ms"], args["timeout_ms"]) for kind, decider in DECIDERS.items()
         }
         self._promoted = False
 
@@ -63,6 +63,7 @@ class Promoter:
         return OK, {"down": self._is_primary_down()}
 
     async def watch(self) -> None:
+        """Probe the primary forever, and fail over once a majority of monitors suspect it."""
         while True:
             primary = await self._probe()
             if primary is not None:
@@ -71,24 +72,26 @@ class Promoter:
             if not self._promoted and self._is_primary_down() and await self._majority_agrees():
                 await self._promote()
             elif self._promoted and primary and self._process.args["speaks"]:
-                await self._old.follow(str(self._new_address.hostname), int(self._new_address.port or 0))
+                await self._old_primary.follow(
+                    str(self._replica_address.hostname), int(self._replica_address.port or 0)
+                )
                 self._process.trace("monitor.demoted")
             await asyncio.sleep(self._probe_s)
 
     async def close(self) -> None:
-        await self._old.close()
-        await self._new.close()
+        await self._old_primary.close()
+        await self._replica.close()
 
     async def _probe(self) -> bool | None:
         """Return whether the old primary reports the primary role, or None if it does not respond."""
         try:
             async with asyncio.timeout(self._probe_s):
-                return await self._old.primary()
+                return await self._old_primary.primary()
         except (RedisError, OSError, TimeoutError):
             return None
 
     async def _promote(self) -> None:
-        await self._new.promote()
+        await self._replica.promote()
         self._promoted = True
         self._process.trace("monitor.promoted")
 
@@ -108,6 +111,6 @@ class Promoter:
             return False
 
 
-def _detector(form: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
-    policy = DetectPolicy(decider=form, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
+def _detector(decider: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
+    policy = DetectPolicy(decider=decider, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
     return FailureDetector(policy, [PRIMARY])

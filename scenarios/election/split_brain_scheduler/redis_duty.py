@@ -35,60 +35,60 @@ class RedisLeaderStore:
     """A `LeaderStore` on whichever Redis server is currently the primary."""
 
     def __init__(self, urls: Iterable[str], prefix: str, name: str, *, replicated: bool) -> None:
-        self._ports = [RedisClient(url) for url in urls]  # the most recent primary comes first
+        self._servers = [RedisClient(url) for url in urls]  # the most recent primary comes first
         self._keys = (f"{prefix}lock:{name}", f"{prefix}lock:{name}:token")
         self._log_key = f"{prefix}done"
         self._replicated = replicated
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
-        token, safe = await self._write(ACQUIRE, self._keys, owner, ttl_ms)
-        if token and not safe:
+        token, is_replicated = await self._write(ACQUIRE, self._keys, owner, ttl_ms)
+        if token and not is_replicated:
             await self.release(owner)
             return None
         return cast(int, token) or None
 
     async def extend(self, owner: str, ttl_ms: int) -> bool:
-        done, safe = await self._write(EXTEND, self._keys[:1], owner, ttl_ms)
-        return bool(done) and safe
+        done, is_replicated = await self._write(EXTEND, self._keys[:1], owner, ttl_ms)
+        return bool(done) and is_replicated
 
     async def release(self, owner: str) -> bool:
         done, _ = await self._write(RELEASE, self._keys[:1], owner)
         return bool(done)
 
     async def holder(self) -> str | None:
-        return await self._on_primary(lambda port: port.get(self._keys[0]))
+        return await self._on_primary(lambda server: server.get(self._keys[0]))
 
     async def record(self, entry: str) -> None:
         await self._write(_RECORD, (self._log_key,), entry)
 
     async def recorded(self) -> set[str]:
-        return set(await self._on_primary(lambda port: port.script(_RECORDED, (self._log_key,))))
+        return set(await self._on_primary(lambda server: server.script(_RECORDED, (self._log_key,))))
 
     async def close(self) -> None:
-        for port in self._ports:
-            await port.close()
+        for server in self._servers:
+            await server.close()
 
     async def _write(self, script: str, keys: tuple[str, ...], *values: str | int) -> tuple[Any, bool]:
         """Run a script on the primary. Return its result and whether it met the replication requirement."""
 
-        async def write(port: RedisClient) -> tuple[Any, bool]:
+        async def write(server: RedisClient) -> tuple[Any, bool]:
             if not self._replicated:
-                return await port.script(script, keys, *values), True
-            result, replicas = await port.script_on_replicas(script, keys, *values, replicas=1, timeout_ms=WAIT_MS)
+                return await server.script(script, keys, *values), True
+            result, replicas = await server.script_on_replicas(script, keys, *values, replicas=1, timeout_ms=WAIT_MS)
             return result, replicas >= 1
 
         return await self._on_primary(write)
 
-    async def _on_primary(self, do: Callable[[RedisClient], Awaitable[T]]) -> T:
-        """Run `do` on the primary. The role is checked on every call, because clients are not notified of failovers."""
-        for port in tuple(self._ports):
+    async def _on_primary(self, request: Callable[[RedisClient], Awaitable[T]]) -> T:
+        """Run `request` on the primary. Check the role on every call, since clients are not notified of failovers."""
+        for server in tuple(self._servers):
             try:
                 async with asyncio.timeout(TIMEOUT_S):
-                    if not await port.primary():
+                    if not await server.primary():
                         continue
-                    result = await do(port)
+                    result = await request(server)
             except (RedisError, OSError, TimeoutError):
                 continue
-            self._ports.sort(key=lambda other: other is not port)
+            self._servers.sort(key=lambda other: other is not server)
             return result
         raise NoPrimary("no reachable Redis primary completed the request")

@@ -31,22 +31,23 @@ async def main(process: Process) -> None:
     store = await open_leader_store(process, process.args["lock"], replicated=process.args["replicated"] == "wait1")
     mailer = await Caller.connect(process.socket_of("mailer"))
     await process.go()
-    began_ns = (await mailer.call("began")).body["mono_ns"]
-    await Scheduler(process, store, mailer, began_ns).run()
+    start_ns = (await mailer.call("began")).body["mono_ns"]
+    await Scheduler(process, store, mailer, start_ns).run()
 
 
 class Scheduler:
-    def __init__(self, process: Process, duty: LeaderStore, mailer: Caller, began_ns: int) -> None:
+    def __init__(self, process: Process, store: LeaderStore, mailer: Caller, start_ns: int) -> None:
         self._process = process
-        self._store = duty
+        self._store = store
         self._mailer = mailer
-        self._start_ns = began_ns
+        self._start_ns = start_ns
         self._ttl_ms = round(process.args["ttl_ms"])
         self._slot_ns = process.args["slot_ms"] * 1e6
         self._jobs: list[dict[str, Any]] = sorted(process.args["jobs"], key=lambda job: (job["slot"], job["job"]))
-        self._end_ns = began_ns + round(process.args["slots"] * self._slot_ns)
+        self._end_ns = start_ns + round(process.args["slots"] * self._slot_ns)
 
     async def run(self) -> None:
+        """Compete for the leader lock until the last slot ends, and run jobs while holding it."""
         while now_ns() < self._end_ns:
             owner = f"{self._process.name}-{secrets.token_hex(8)}"
             token = await self._try_to_acquire(owner)

@@ -33,6 +33,7 @@ class Lock(Protocol):
 
 
 async def open_lock(kind: str, process: Process) -> Lock:
+    """Connect to the lock service of the given kind: "redis", "redlock5" or "raft"."""
     # Imported lazily: the Redis client takes about 250 ms to load.
     if kind == "redis":
         from scenarios.kit.redis_lock import RedisLock

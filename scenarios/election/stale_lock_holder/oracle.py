@@ -13,62 +13,68 @@ NEW_HOLDER = "w2"
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every order was charged exactly once."""
     orders = [order["id"] for order in records.truth()["workload"]]
     ledger = records.ledger("payd")
     charged = [line for line in ledger if line["kind"] == "charged"]
     rejected = [line for line in ledger if line["kind"] == "rejected"]
-    late = records.sent_after_pause(OLD_HOLDER)
+    late_charges = records.sent_after_pause(OLD_HOLDER)
     fix_checks: dict[str, bool] = {}
     coverage = {
         "every order's lock passed from w1 to w2": bool(orders) and set(orders) == _orders_with_two_holders(records),
         "w1 sent a charge for every order after its pause": bool(orders)
-        and set(orders) == {line["value"]["order"] for line in late},
+        and set(orders) == {line["value"]["order"] for line in late_charges},
     }
     if params.toggles["fencing"] == "on":
         fenced = {line["order"] for line in rejected if line["caller"] == OLD_HOLDER}
         fix_checks["payd received and rejected every late charge"] = bool(orders) and set(orders) == fenced
     finished = {"both workers finished all orders": records.all_done()}
     violations = _violations(
-        orders, charged, certain=set(orders) if records.all_done() else _orders_reported_charged(records)
+        orders, charged, expected_charged=set(orders) if records.all_done() else _orders_reported_charged(records)
     )
-    metrics = {"orders": len(orders), "charges": len(charged), "rejections": len(rejected), "late_charges": len(late)}
-    return Judgement(violations, coverage, metrics | _pause_metric(records), fix_checks, finished)
+    metrics = {
+        "orders": len(orders),
+        "charges": len(charged),
+        "rejections": len(rejected),
+        "late_charges": len(late_charges),
+    }
+    return Judgement(violations, coverage, metrics | _pause_metric(records), cured=fix_checks, finished=finished)
 
 
-def _violations(orders: list[str], charged: list[Line], *, certain: set[str]) -> tuple[Evidence, ...]:
+def _violations(orders: list[str], charged: list[Line], *, expected_charged: set[str]) -> tuple[Evidence, ...]:
     count = exactly_once(orders, (line["order"] for line in charged))
     duplicates = [
         Evidence(
             "duplicate_charge",
-            (first.where, again.where),
-            f"{first['order']}: charged by {_describe_duplicate(first, again)}",
+            (first.where, duplicate.where),
+            f"{first['order']}: charged by {_describe_duplicate(first, duplicate)}",
             subjects=(str(first["order"]),),
         )
-        for first, again in repeats(charged, lambda line: line["order"])
+        for first, duplicate in repeats(charged, lambda line: line["order"])
     ]
     missed = [
         Evidence("missed_charge", ("truth.json",), f"{order}: never charged", subjects=(str(order),))
         for order in count.missing
-        if order in certain
+        if order in expected_charged
     ]
-    first_of = {line["order"]: line for line in reversed(charged)}
+    first_charge = {line["order"]: line for line in reversed(charged)}
     unexpected = [
         Evidence(
             "strange_charge",
-            (first_of[order].where,),
+            (first_charge[order].where,),
             f"{order}: charged but not in the workload",
             subjects=(str(order),),
         )
-        for order in count.strange
+        for order in count.strange  # not in the workload
     ]
     return (*duplicates, *missed, *unexpected)
 
 
-def _describe_duplicate(first: Line, again: Line) -> str:
+def _describe_duplicate(first: Line, duplicate: Line) -> str:
     """Describe a duplicate charge. Fencing cannot prevent it if the old holder's charge arrived first."""
-    if (first["token"] or 0) < (again["token"] or 0):
-        return f"{first['caller']}, then by {again['caller']} with a higher token, which fencing accepts"
-    return f"{first['caller']}, and again by {again['caller']}"
+    if (first["token"] or 0) < (duplicate["token"] or 0):
+        return f"{first['caller']}, then by {duplicate['caller']} with a higher token, which fencing accepts"
+    return f"{first['caller']}, and again by {duplicate['caller']}"
 
 
 def _orders_reported_charged(records: Records) -> set[str]:

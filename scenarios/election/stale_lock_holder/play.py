@@ -16,6 +16,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"order-{_FIRST + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDERS)]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="fencing alone",

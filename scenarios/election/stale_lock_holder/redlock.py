@@ -41,25 +41,25 @@ class Redlock:
     @classmethod
     async def open(cls, urls: Iterable[str], prefix: str) -> Redlock:
         """Connect to the servers. Raise `EnvironmentFailed` unless a majority responds."""
-        ports = [RedisClient(url) for url in urls]
-        lock = cls(RedisLock(port, prefix) for port in ports)
+        clients = [RedisClient(url) for url in urls]
+        lock = cls(RedisLock(client, prefix) for client in clients)
         results = await asyncio.gather(
-            *(asyncio.wait_for(port.ping(), CONNECT_TIMEOUT_S) for port in ports), return_exceptions=True
+            *(asyncio.wait_for(client.ping(), CONNECT_TIMEOUT_S) for client in clients), return_exceptions=True
         )
         if results.count(None) < lock._majority:
             await lock.close()
-            why = next(str(result) for result in results if result is not None)
+            reason = next(str(result) for result in results if result is not None)
             raise EnvironmentFailed(
                 f"Redlock needs a majority, but only {results.count(None)} "
-                f"of {len(ports)} Redis servers responded: {why or 'timeout'}"
+                f"of {len(clients)} Redis servers responded: {reason or 'timeout'}"
             )
         return lock
 
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
         start_ns = now_ns()
         tokens = await self._call_all(lambda server: server.acquire(name, owner, ttl_ms), ttl_ms)
-        left_ms = ttl_ms - (now_ns() - start_ns) / 1e6 - ttl_ms * _DRIFT_SHARE - _DRIFT_MS
-        if sum(token is not None for token in tokens) >= self._majority and left_ms > 0:
+        validity_ms = ttl_ms - (now_ns() - start_ns) / 1e6 - ttl_ms * _DRIFT_SHARE - _DRIFT_MS
+        if sum(token is not None for token in tokens) >= self._majority and validity_ms > 0:
             return NO_TOKEN
         await self.release(name, owner)
         return None

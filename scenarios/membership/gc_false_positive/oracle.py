@@ -16,18 +16,19 @@ KILLED = "db6"
 SURVIVORS = ("db1", "db2", "db3", "db4", "db5")
 PAUSE_MS = 1_300
 DETECTION_MS = 4_000
-WAITING_MIN = 20
+WAITING_MIN = 20  # writes that must be sent to each node during its pause
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that no running node was removed and that no acknowledged write was lost."""
     audit = records.ledger("auditor")
     disks = [line for line in audit if line["kind"] == "held"]
     removals = [line for line in audit if line["kind"] == "removal"]
     writes = [line for writer in WRITERS for line in records.history(writer)]
     stored_keys = {cell[0] for disk in disks for cell in disk["cells"]}
     acked = [line for line in writes if line["type"] == "ok"]
-    from_ns = read_from_ns(disks)
-    lost = [line for line in acked if line["time"] < from_ns and line["value"]["key"] not in stored_keys]
+    dump_ns = read_from_ns(disks)
+    lost = [line for line in acked if line["time"] < dump_ns and line["value"]["key"] not in stored_keys]
     false_removals = [line for line in removals if records.lives(line["of"], line["decided_ns"])]
     violations = [_false_removal(line) for line in false_removals] + [_lost_write(line, disks) for line in lost]
     paused_writes = [_writes_during_pauses(records, writes, node) for node in PAUSED]
@@ -39,14 +40,14 @@ def judge(records: Records, params: Params) -> Judgement:
         "all other nodes detected the real crash within 4 s": _crash_was_detected(records, params.scale),
     }
     if _must_remove(params.toggles):
-        in_time = any(
+        removed_while_paused = any(
             pause.from_ns <= line["decided_ns"] < (pause.until_ns or 0)
             for line in false_removals
             for pause in records.pauses(line["of"])
         )
-        coverage["a node was removed while it was paused"] = in_time
-    at_the_end = len(disks) == len(SURVIVORS) + 1 and all(line["time"] < from_ns for line in acked)
-    finished = {"every disk was read at the end": at_the_end}
+        coverage["a node was removed while it was paused"] = removed_while_paused
+    dump_complete = len(disks) == len(SURVIVORS) + 1 and all(line["time"] < dump_ns for line in acked)
+    finished = {"every disk was read at the end": dump_complete}
     metrics: dict[str, int | float] = {
         "false_removals": len(false_removals),
         "lost_writes": len(lost),
@@ -56,14 +57,14 @@ def judge(records: Records, params: Params) -> Judgement:
     return Judgement(tuple(violations), coverage, metrics, finished=finished)
 
 
-def _must_remove(toggles: dict[str, str]) -> bool:
+def _must_remove(settings: dict[str, str]) -> bool:
     """Return whether the settings should remove a paused node.
 
     On an overloaded machine the removal can fail to happen, because nodes that detect their own pauses do not convict
     others.
     """
-    by_time = toggles["detector"] == "timeout" and int(toggles["timeout_ms"]) < int(toggles["pause_ms"])
-    return by_time and toggles["on_suspect"] == "decommission"
+    times_out = settings["detector"] == "timeout" and int(settings["timeout_ms"]) < int(settings["pause_ms"])
+    return times_out and settings["on_suspect"] == "decommission"
 
 
 def _false_removal(line: Line) -> Evidence:
@@ -89,7 +90,9 @@ def _longest_pause_ms(records: Records, node: str) -> float:
 
 def _writes_during_pauses(records: Records, writes: list[Line], node: str) -> int:
     sent_ns = [line["time"] for line in writes if line["type"] == "invoke" and line["value"]["node"] == node]
-    return sum(pause.from_ns <= at < (pause.until_ns or 0) for pause in records.pauses(node) for at in sent_ns)
+    return sum(
+        pause.from_ns <= time_ns < (pause.until_ns or 0) for pause in records.pauses(node) for time_ns in sent_ns
+    )
 
 
 def _crash_was_detected(records: Records, scale: float) -> bool:

@@ -24,9 +24,11 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
         key = f"k{number}"
         owned[placement.of(key).natural[0]].append(key)
         number += 1
-    return [{"key": owned[node][turn]} for turn in range(KEYS // NODES) for node in tokens]
+    return [{"key": owned[node][index]} for index in range(KEYS // NODES) for node in tokens]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="same timeout, mark down only",

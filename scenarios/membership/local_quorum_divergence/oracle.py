@@ -21,36 +21,37 @@ Newest = Mapping[str, tuple[int, str | None]]
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that both datacenters ended with the same value for every key."""
     disks = [line for line in records.ledger("auditor") if line["kind"] == "held"]
     disk_by_node = {line["node"]: line for line in disks}
-    cuts = (line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND)
-    cut = [line["mono_ns"] for line in cuts if line["phase"] in ("landed", "ended")]
-    started = healed = 0
-    if len(cut) == 2:
-        started, healed = cut
+    partitions = (line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND)
+    partition_ns = [line["mono_ns"] for line in partitions if line["phase"] in ("landed", "ended")]
+    started_ns = healed_ns = 0
+    if len(partition_ns) == 2:
+        started_ns, healed_ns = partition_ns
     histories = {writer: records.history(writer) for writer in WRITERS}
-    written = {writer: len(_keys_written(history, started, healed)) for writer, history in histories.items()}
+    written = {writer: len(_keys_written(history, started_ns, healed_ns)) for writer, history in histories.items()}
     rejected = sum(line["f"] == "put" and line["type"] == "fail" for history in histories.values() for line in history)
     coverage = {
-        "the datacenters were partitioned and then reconnected": healed > started > 0,
+        "the datacenters were partitioned and then reconnected": healed_ns > started_ns > 0,
         f"each side was sent writes to at least {WRITTEN_MIN} keys during the partition": min(written.values())
         >= WRITTEN_MIN,
     }
     all_dumped = sorted(line["node"] for line in disks) == [node for nodes in SIDES.values() for node in nodes]
     settled_ns = read_from_ns(disks) - LATE_MS * params.scale * 1e6
-    late = {
+    recently_written = {
         line["value"]["key"]
         for history in histories.values()
         for line in history
         if _is_put(line) and line["time"] > settled_ns
     }
-    finished = {"every disk was read once at the end": all_dumped and not late}
+    finished = {"every disk was read once at the end": all_dumped and not recently_written}
     sides = {dc: _newest([disk_by_node[node] for node in nodes if node in disk_by_node]) for dc, nodes in SIDES.items()}
-    keys = sorted((sides["eu"].keys() | sides["us"].keys()) - late) if all_dumped else []
+    keys = sorted((sides["eu"].keys() | sides["us"].keys()) - recently_written) if all_dumped else []
     diverged = [key for key in keys if sides["eu"].get(key) != sides["us"].get(key)]
     evidence = tuple(_evidence(key, sides, disk_by_node) for key in diverged)
-    alarm_ms = _alarm_ms(records, healed)
-    inconsistent_reads = _count_inconsistent_reads(histories, healed + LATE_MS * params.scale * 1e6)
+    alarm_ms = _alarm_ms(records, healed_ns)
+    inconsistent_reads = _count_inconsistent_reads(histories, healed_ns + LATE_MS * params.scale * 1e6)
     metrics = {
         "keys_apart": len(diverged),
         "refused": rejected,
@@ -62,12 +63,12 @@ def judge(records: Records, params: Params) -> Judgement:
         fix_checks["the inconsistency metric reported the divergence within 4 s"] = (
             0 <= alarm_ms <= ALARM_WITHIN_MS * params.scale
         )
-    return Judgement(evidence, coverage, metrics, fix_checks, finished)
+    return Judgement(evidence, coverage, metrics, cured=fix_checks, finished=finished)
 
 
-def _keys_written(history: list[Line], started: int, healed: int) -> set[str]:
+def _keys_written(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:
     """Return the keys that a datacenter tried to write during the partition."""
-    return {line["value"]["key"] for line in history if _is_put(line) and started < line["time"] < healed}
+    return {line["value"]["key"] for line in history if _is_put(line) and started_ns < line["time"] < healed_ns}
 
 
 def _is_put(line: Line) -> bool:
@@ -92,12 +93,12 @@ def _evidence(key: str, sides: Mapping[str, Newest], disk_by_node: Mapping[str, 
     )
 
 
-def _alarm_ms(records: Records, healed: int) -> int:
+def _alarm_ms(records: Records, healed_ns: int) -> int:
     """Return the time from the heal to the first mismatch that a node reported, or -1 if none did."""
     reported_ns = [
         line["mono_ns"] for nodes in SIDES.values() for node in nodes for line in records.trace(node, "store.mismatch")
     ]
-    return min((round((at - healed) / 1e6) for at in reported_ns if at >= healed > 0), default=-1)
+    return min((round((time_ns - healed_ns) / 1e6) for time_ns in reported_ns if time_ns >= healed_ns > 0), default=-1)
 
 
 def _count_inconsistent_reads(histories: Mapping[str, list[Line]], since: float) -> int:

@@ -19,6 +19,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return keys
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="hint window longer than the partition",

@@ -28,10 +28,10 @@ BACKEND = "db"
 async def main(process: Process) -> None:
     application = Application(process, Store(process, BACKEND))
     await process.go()
-    began_s = asyncio.get_running_loop().time()
-    async with asyncio.TaskGroup() as work:
-        work.create_task(application.write(work, began_s))
-        work.create_task(application.read(work, began_s))
+    start_s = asyncio.get_running_loop().time()
+    async with asyncio.TaskGroup() as tasks:
+        tasks.create_task(application.write(tasks, start_s))
+        tasks.create_task(application.read(tasks, start_s))
 
 
 class Application:
@@ -44,19 +44,19 @@ class Application:
         self._nodes = cycle(process.args["nodes"])
         self._timeout_ms: float = process.args["timeout_ms"]
 
-    async def write(self, work: asyncio.TaskGroup, began_s: float) -> None:
+    async def write(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
         args = self._process.args
         for number, key in zip(range(1, int(args["until_ms"] / args["every_ms"])), cycle(self._keys), strict=False):
-            work.create_task(self._put(key, f"{self._dc}-{number}"))
-            await _sleep_until(began_s + number * args["every_ms"] / 1_000)
+            tasks.create_task(self._put(key, f"{self._dc}-{number}"))
+            await _sleep_until(start_s + number * args["every_ms"] / 1_000)
 
-    async def read(self, work: asyncio.TaskGroup, began_s: float) -> None:
+    async def read(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
         args = self._process.args
         for number, key in zip(
             range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared), strict=False
         ):
-            work.create_task(self._get(key))
-            await _sleep_until(began_s + number * args["read_every_ms"] / 1_000)
+            tasks.create_task(self._get(key))
+            await _sleep_until(start_s + number * args["read_every_ms"] / 1_000)
 
     async def _put(self, key: str, value: str) -> None:
         history = self._process.history

@@ -15,19 +15,19 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records
 PROBER = "prober"
 SEED = "db1"
 OTHERS = tuple(f"db{number}" for number in range(2, 10))
-ALLOWED_MS = 10_000
+ALLOWED_MS = 10_000  # the longest tolerated outage
 SEED_DOWN_MS = 23_500
 TOGETHER_MS = 2_000
 ROWS_MIN = 500
-TOGETHER_MIN = 6
-GAVE_UP_MIN = 6
+TOGETHER_MIN = 6  # nodes that must restart within TOGETHER_MS
+GAVE_UP_MIN = 6  # required exits of nodes that could not reach a seed
 SERVED = 0.95  # share of a round's probes that must succeed
 ROUNDS = 4  # consecutive successful rounds, at four rounds per second
 NO_SEEDS_EXIT_STATUS = 1
 
 
 class ProbeRound(msgspec.Struct):
-    """The probes that were sent at the same time, one per token range."""
+    """The probes sent at the same time, one per token range: `asked` lists them, and `answered` counts successes."""
 
     at_ns: int
     asked: list[Line]
@@ -39,9 +39,10 @@ class ProbeRound(msgspec.Struct):
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that the cluster recovered in time after the power failure, with its data intact."""
     history = records.history(PROBER)
     recorded = [(line["index"], line["type"] == "invoke") for line in history]
-    filled = sum(line["f"] == "put" and line["type"] == "ok" for line in history)
+    rows_written = sum(line["f"] == "put" and line["type"] == "ok" for line in history)
     power_ns = _power_back_at(records)
     rounds = [round_ for round_ in _group_rounds(history) if round_.at_ns >= power_ns > 0]
     recovered_at = next(
@@ -57,14 +58,20 @@ def judge(records: Records, params: Params) -> Judgement:
     violations += [
         _lost_row(line) for line in history if line["f"] == "probe" and line["type"] == "ok" and _is_lost(line)
     ]
-    gave_up = sum(line["event"] == "exited" and line["status"] == NO_SEEDS_EXIT_STATUS for line in records.supervisor())
+    no_seed_exits = sum(
+        line["event"] == "exited" and line["status"] == NO_SEEDS_EXIT_STATUS for line in records.supervisor()
+    )
     return Judgement(
         tuple(violations),
         {
-            f"{ROWS_MIN} rows were written before the shutdown": filled >= ROWS_MIN,
-            **_coverage(records, params, power_ns, gave_up),
+            f"{ROWS_MIN} rows were written before the shutdown": rows_written >= ROWS_MIN,
+            **_coverage(records, params, power_ns, no_seed_exits),
         },
-        {"outage_s": round(outage_s, 2), "gave_up": gave_up, "probes": sum(len(round_.asked) for round_ in rounds)},
+        {
+            "outage_s": round(outage_s, 2),
+            "gave_up": no_seed_exits,
+            "probes": sum(len(round_.asked) for round_ in rounds),
+        },
         finished={
             "all ranges recovered for 1 s, or the outage exceeded the limit": recovered_at is not None or late,
             "each probe was recorded once": len(recorded) == len(set(recorded)),
@@ -77,39 +84,39 @@ def _power_back_at(records: Records) -> int:
     ends = [records.deaths(node)[:1] for node in (SEED, *OTHERS)]
     if not all(ends):
         return 0
-    return min((at for node in OTHERS for at in records.births(node)[1:2]), default=0)
+    return min((time_ns for node in OTHERS for time_ns in records.births(node)[1:2]), default=0)
 
 
-def _coverage(records: Records, params: Params, power_ns: int, gave_up: int) -> dict[str, bool]:
+def _coverage(records: Records, params: Params, power_ns: int, no_seed_exits: int) -> dict[str, bool]:
     ms = 1e6 * params.scale
-    restarts_ns = [at for node in OTHERS for at in records.births(node)[1:2]]
+    restarts_ns = [time_ns for node in OTHERS for time_ns in records.births(node)[1:2]]
     seed_ns = next(iter(records.births(SEED)[1:2]), 0)
     coverage = {
         "all nodes were stopped": power_ns > 0,
         f"at least {TOGETHER_MIN} nodes restarted within 2 s": (
-            sum(at - power_ns <= TOGETHER_MS * ms for at in restarts_ns) >= TOGETHER_MIN
+            sum(time_ns - power_ns <= TOGETHER_MS * ms for time_ns in restarts_ns) >= TOGETHER_MIN
         ),
         "db1 restarted 24 s after the other nodes": seed_ns - power_ns >= SEED_DOWN_MS * ms,
     }
-    toggles = params.toggles
-    if (toggles["seeds"], toggles["on_no_seed"], toggles["saved_peers"]) == ("one", "exit", "off"):
-        coverage["nodes exited because no seed was reachable"] = gave_up >= GAVE_UP_MIN
+    settings = params.toggles
+    if (settings["seeds"], settings["on_no_seed"], settings["saved_peers"]) == ("one", "exit", "off"):
+        coverage["nodes exited because no seed was reachable"] = no_seed_exits >= GAVE_UP_MIN
     return coverage
 
 
 def _group_rounds(history: list[Line]) -> list[ProbeRound]:
     """Group the probes into rounds, in chronological order."""
     rounds: dict[int, ProbeRound] = {}
-    of_probe: dict[int, ProbeRound] = {}
+    round_by_index: dict[int, ProbeRound] = {}
     for line in history:
         if line["f"] != "probe":
             continue
         if line["type"] == "invoke":
             round_ = rounds.setdefault(line["value"]["round"], ProbeRound(line["time"], []))
             round_.asked.append(line)
-            of_probe[line["index"]] = round_
-        elif line["type"] == "ok" and line["index"] in of_probe:
-            of_probe[line["index"]].answered += 1
+            round_by_index[line["index"]] = round_
+        elif line["type"] == "ok" and line["index"] in round_by_index:
+            round_by_index[line["index"]].answered += 1
     return [rounds[number] for number in sorted(rounds)]
 
 

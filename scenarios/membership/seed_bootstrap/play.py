@@ -28,6 +28,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return rows
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="a seed in each rack, started last",

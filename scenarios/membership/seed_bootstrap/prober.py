@@ -71,6 +71,7 @@ class Prober:
             await store.back_off()
 
     async def probe(self) -> None:
+        """Start a probe round every `every_ms`, until the store has recovered or `at_most_ms` has passed."""
         args = self._process.args
         loop = asyncio.get_running_loop()
         start_s = loop.time()
@@ -109,9 +110,11 @@ class Prober:
         store = self._store
         reply = await store.read(node, key, QUORUM, self._timeout_ms)
         value = reply.cells["v"].value if "v" in reply.cells else None
-        over = {name: cell.stamp for name, cell in reply.cells.items() if name == "probed"}
+        replaced_stamps = {name: cell.stamp for name, cell in reply.cells.items() if name == "probed"}
         if reply.outcome == "ok":
-            reply = await store.write(node, key, {"probed": str(index)}, QUORUM, store.stamp(), self._timeout_ms, over)
+            reply = await store.write(
+                node, key, {"probed": str(index)}, QUORUM, store.stamp(), self._timeout_ms, replaced_stamps
+            )
         if reply.outcome == "ok":
             history.ok(index, "probe", {"key": key, "value": value, "node": node})
         elif reply.outcome == "fail":

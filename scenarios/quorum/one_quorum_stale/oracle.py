@@ -14,16 +14,17 @@ from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
 SHOP = "shop"
 CUSTOMERS = "visitors"
 COORDINATOR = "db1"
-THIRD = "db3"
+THIRD = "db3"  # the replica that is down during the second round of writes
 ISOLATED_WRITES_MIN = 40
 READS_MIN = 60
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that no read returned a stale cart."""
     saves = records.history(SHOP)
-    opens = records.history(CUSTOMERS)
-    invoked = {line["index"]: line for line in opens if line["type"] == "invoke"}
-    completed = [line for line in opens if line["type"] == "ok"]
+    reads = records.history(CUSTOMERS)
+    invoked = {line["index"]: line for line in reads if line["type"] == "invoke"}
+    completed = [line for line in reads if line["type"] == "ok"]
     stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, saves)]
     isolated_writes = sum(
         _saved_by_one_replica(records, line)
@@ -37,7 +38,7 @@ def judge(records: Records, params: Params) -> Judgement:
         ),
         f"at least {READS_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= READS_MIN,
     }
-    requests = sum(line["type"] == "invoke" for line in opens)
+    requests = sum(line["type"] == "invoke" for line in reads)
     finished = {"every cart was requested exactly once": requests == len(invoked) == len(records.truth()["workload"])}
     saved = [line for line in saves if line["type"] == "ok" and line["value"]["version"] == 2]
     metrics: dict[str, int | float] = {
@@ -52,28 +53,28 @@ def judge(records: Records, params: Params) -> Judgement:
 def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[Evidence]:
     """Yield a violation if a read missed a write acknowledged before it began. Concurrent writes may be missed."""
     cart = completed["value"]["cart"]
-    seen = completed["value"]["version"]
+    version_read = completed["value"]["version"]
     before = [
         line
         for line in saves
         if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < invoked["time"]
     ]
     newest = max(before, key=lambda line: line["value"]["version"], default=None)
-    if newest is not None and seen < newest["value"]["version"]:
+    if newest is not None and version_read < newest["value"]["version"]:
         acks = ", ".join(newest["value"]["acks"])
         responders = ", ".join(completed["value"]["responders"])
         text = (
             f"{cart}: version {newest['value']['version']} was acknowledged by {acks}, "
-            f"but {responders} returned version {seen}"
+            f"but {responders} returned version {version_read}"
         )
         yield Evidence("stale", (newest.where, invoked.where, completed.where), text, subjects=(cart,))
 
 
 def _saved_by_one_replica(records: Records, save: Line) -> bool:
     """Return whether a write began while the coordinator was partitioned and the third replica was down."""
-    cuts = [line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND]
-    landed = [line["mono_ns"] for line in cuts if line["phase"] == "landed"]
-    ended = [line["mono_ns"] for line in cuts if line["phase"] == "ended"]
+    partitions = [line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND]
+    landed = [line["mono_ns"] for line in partitions if line["phase"] == "landed"]
+    ended = [line["mono_ns"] for line in partitions if line["phase"] == "ended"]
     partitioned = bool(landed) and landed[0] <= save["time"] < min(ended, default=save["time"] + 1)
     return partitioned and not records.lives(THIRD, save["time"])
 

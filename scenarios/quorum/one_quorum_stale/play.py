@@ -16,6 +16,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"cart": name} for name in names]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="write ONE, read ALL",

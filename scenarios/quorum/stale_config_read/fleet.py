@@ -46,26 +46,27 @@ class Fleet:
         self._process = process
 
     async def start(self, service: dict[str, Any]) -> None:
+        """Start one service: read its configuration and record the version in the history."""
         process = self._process
         read_mode = process.toggle("read")
         endpoints = process.toggle("asks")
-        known = MEMBERS if endpoints == "nearest" else MEMBERS - 1
-        first = (service["member"] - 1) % known + 1
+        member_count = MEMBERS if endpoints == "nearest" else MEMBERS - 1
+        first = (service["member"] - 1) % member_count + 1
         min_version = service["told"] if read_mode == "at_least_told" else 0
         details = {"service": service["service"], "asks": f"{BACKEND}{first}"}
         index = process.history.invoke("get", {**details, "rack": service["member"], "told": min_version})
         try:
-            entry = await self._read(first, known, MODES[read_mode], min_version)
+            entry = await self._read(first, member_count, MODES[read_mode], min_version)
         except Refused as error:
             process.history.fail(index, "get", {**details, "error": str(error)})
         else:
             process.history.ok(index, "get", {**details, "version": 0 if entry is None else int(entry.value)})
 
-    async def _read(self, first: int, known: int, mode: str, min_version: int) -> KeyValue | None:
+    async def _read(self, first: int, member_count: int, mode: str, min_version: int) -> KeyValue | None:
         """Read the configuration, moving on to the next member until one returns at least `min_version`."""
         while True:
             kv = await open_kv(
-                self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=known
+                self._process, BACKEND, timeout_ms=self._process.args["timeout_ms"], first=first, known=member_count
             )
             try:
                 entry = await kv.get(self._process.key_prefix + KEY, mode)
@@ -73,5 +74,5 @@ class Fleet:
                 await kv.close()
             if entry is not None and int(entry.value) >= min_version:
                 return entry
-            first = first % known + 1
+            first = first % member_count + 1
             await asyncio.sleep(_RETRY_S)

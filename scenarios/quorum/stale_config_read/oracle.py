@@ -16,6 +16,7 @@ SERVICES_MIN = 20
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that no service started with a stale configuration."""
     changes = [line for line in records.history("admin") if line["type"] == "ok"]
     starts = records.history("fleet")
     invoked = {line["index"]: line for line in starts if line["type"] == "invoke"}
@@ -66,8 +67,8 @@ def _stale_read(invoked: Line, completed: Line, changes: list[Line]) -> Iterator
         )
 
 
-def _fault_interval(records: Records, do: str) -> tuple[int, float]:
+def _fault_interval(records: Records, fault_kind: str) -> tuple[int, float]:
     """Return the start and end times of one of the incident spec's faults."""
-    lines = [line for line in records.faults() if line["do"] == do and line["on"] != HAND]
+    lines = [line for line in records.faults() if line["do"] == fault_kind and line["on"] != HAND]
     landed = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
     return landed, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)

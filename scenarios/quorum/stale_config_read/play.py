@@ -24,6 +24,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"service": f"svc-{number:02d}", **service} for number, service in enumerate(services, 1)]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="lease reads on the leader",

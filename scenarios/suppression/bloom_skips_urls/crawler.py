@@ -45,6 +45,7 @@ class Crawler:
             await asyncio.sleep(args["polite_ms"] / 1_000)
 
     async def _visit(self, hub: str) -> None:
+        """Fetch a hub, then fetch the linked pages that appear to be new."""
         links = (await self._get(hub))["links"]
         offered = await self._call_and_record("offer", self._filter, links)
         to_verify = [url for url in offered["seen"] if self._should_verify(url)]

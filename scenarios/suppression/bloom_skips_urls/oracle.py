@@ -12,35 +12,37 @@ from cluster.check.once import exactly_once
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
 CRAWLERS = ("c1", "c2")
-HISTORY = 5_800
-BUDGET = 0.01
-ALARM_AT = 0.02
+HISTORY = 5_800  # pages that were crawled before the run
+BUDGET = 0.01  # tolerated share of skipped pages
+ALARM_AT = 0.02  # false positive rate above which the monitor must alert
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    new = {page["url"]: bool(page["high_value"]) for page in records.truth()["workload"]}
+    """Check that the crawlers skipped few new pages and no high-value page, and fetched none twice."""
+    new_pages = {page["url"]: bool(page["high_value"]) for page in records.truth()["workload"]}
     served = [line for line in records.ledger("site") if not line["hub"]]
     responses = [line for crawler in CRAWLERS for line in records.history(crawler) if line["type"] == "ok"]
-    skipped = exactly_once(new, (line["url"] for line in served)).missing
+    skipped = exactly_once(new_pages, (line["url"] for line in served)).missing
     positives = _first_responses(responses, "seen")
     fresh = _first_responses(responses, "fresh")
     fix_checks: dict[str, bool] = {}
     coverage = {
-        "the filter was preloaded before the first new page": _was_preloaded(records, responses, new),
-        "every new page was checked against the filter": bool(new) and new.keys() <= positives.keys() | fresh.keys(),
+        "the filter was preloaded before the first new page": _was_preloaded(records, responses, new_pages),
+        "every new page was checked against the filter": bool(new_pages)
+        and new_pages.keys() <= positives.keys() | fresh.keys(),
         "every skipped page was a false positive": all(url in positives and url not in fresh for url in skipped),
-        "previously crawled pages were checked again": bool(positives.keys() - new.keys()),
+        "previously crawled pages were checked again": bool(positives.keys() - new_pages.keys()),
     }
     if params.toggles["fpr_monitor"] == "on":
         fix_checks["the monitor alerted if and when the false positive rate passed 2%"] = _alarmed_in_time(records)
     # A page that was never checked, or reported as new but not yet fetched, fails coverage instead.
     lost = tuple(url for url in skipped if url in positives and url not in fresh)
     violations = (
-        *_high_value_missed(lost, new, positives),
-        *_beyond_budget(lost, new, positives),
-        *_fetched_again(served, new),
+        *_high_value_missed(lost, new_pages, positives),
+        *_beyond_budget(lost, new_pages, positives),
+        *_fetched_again(served, new_pages),
     )
-    return Judgement(violations, coverage, _metrics(records, new, skipped, responses), fix_checks)
+    return Judgement(violations, coverage, _metrics(records, new_pages, skipped, responses), cured=fix_checks)
 
 
 def _first_responses(responses: list[Line], kind: str) -> dict[str, Line]:
@@ -52,16 +54,18 @@ def _where(url: str, positives: dict[str, Line]) -> tuple[str, ...]:
     return ("truth.json", positives[url].where) if url in positives else ("truth.json",)
 
 
-def _high_value_missed(skipped: tuple[str, ...], new: dict[str, bool], positives: dict[str, Line]) -> list[Evidence]:
+def _high_value_missed(
+    skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]
+) -> list[Evidence]:
     return [
         Evidence("high_value_missed", _where(url, positives), f"{url}: high-value page was never fetched", subjects=())
         for url in skipped
-        if new[url]
+        if new_pages[url]
     ]
 
 
-def _beyond_budget(skipped: tuple[str, ...], new: dict[str, bool], positives: dict[str, Line]) -> list[Evidence]:
-    budget = int(len(new) * BUDGET)
+def _beyond_budget(skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]) -> list[Evidence]:
+    budget = int(len(new_pages) * BUDGET)
     text = f"never fetched; skipped pages exceed the 1% error budget ({budget} pages)"
     return [
         Evidence("skipped_beyond_budget", _where(url, positives), f"{url}: {text}", subjects=())
@@ -69,23 +73,25 @@ def _beyond_budget(skipped: tuple[str, ...], new: dict[str, bool], positives: di
     ]
 
 
-def _fetched_again(served: list[Line], new: dict[str, bool]) -> list[Evidence]:
+def _fetched_again(served: list[Line], new_pages: dict[str, bool]) -> list[Evidence]:
     """Return a violation for each fetch of a page that had already been crawled."""
     violations = []
     fetched = set()
     for line in served:
-        if line["url"] in fetched or line["url"] not in new:
+        if line["url"] in fetched or line["url"] not in new_pages:
             text = f"{line['url']}: fetched again by {line['caller']}"
             violations.append(Evidence("fetched_again", (line.where,), text, subjects=()))
         fetched.add(line["url"])
     return violations
 
 
-def _was_preloaded(records: Records, responses: list[Line], new: dict[str, bool]) -> bool:
+def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str, bool]) -> bool:
     """Return whether the filter was preloaded before the first new page, counting inserts that set no new bit."""
     loaded = records.trace("filter", "filter.loaded")
     offers = [
-        line["time"] for line in responses if line["f"] == "offer" and any(url in new for url in line["value"]["fresh"])
+        line["time"]
+        for line in responses
+        if line["f"] == "offer" and any(url in new_pages for url in line["value"]["fresh"])
     ]
     return bool(loaded and offers) and loaded[0]["offered"] >= HISTORY and loaded[0]["mono_ns"] < min(offers)
 
@@ -98,13 +104,13 @@ def _alarmed_in_time(records: Records) -> bool:
 
 
 def _metrics(
-    records: Records, new: dict[str, bool], skipped: tuple[str, ...], responses: list[Line]
+    records: Records, new_pages: dict[str, bool], skipped: tuple[str, ...], responses: list[Line]
 ) -> dict[str, int | float]:
     metrics: dict[str, int | float] = {
-        "offered": len(new),
+        "offered": len(new_pages),
         "skipped": len(skipped),
-        "skipped_percent": round(100 * len(skipped) / max(1, len(new)), 2),
-        "high_value_missed": sum(new[url] for url in skipped),
+        "skipped_percent": round(100 * len(skipped) / max(1, len(new_pages)), 2),
+        "high_value_missed": sum(new_pages[url] for url in skipped),
         "exact_lookups": sum(
             len(line["value"]["urls"]) for crawler in CRAWLERS for line in _exact_lookups(records, crawler)
         ),

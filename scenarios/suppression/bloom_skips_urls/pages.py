@@ -22,11 +22,11 @@ def hub_url(number: int) -> str:
     return f"https://site.example/h{number:02}"
 
 
-def build_hubs(new: list[dict[str, Any]]) -> dict[str, list[str]]:
+def build_hubs(new_pages: list[dict[str, Any]]) -> dict[str, list[str]]:
     """Map each hub to its links: old pages, some of the previous hub's pages, and its own new pages."""
-    urls = [page["url"] for page in new]
+    urls = [page["url"] for page in new_pages]
     links = {}
-    for number, at in enumerate(range(0, len(urls), NEW_ON_A_HUB)):
+    for number, start in enumerate(range(0, len(urls), NEW_ON_A_HUB)):
         old = [page_url((number * OLD_ON_A_HUB + i) * 7 % HISTORY) for i in range(OLD_ON_A_HUB)]
-        links[hub_url(number)] = [*old, *urls[max(0, at - SHARED_LINKS) : at + NEW_ON_A_HUB]]
+        links[hub_url(number)] = [*old, *urls[max(0, start - SHARED_LINKS) : start + NEW_ON_A_HUB]]
     return links

@@ -18,6 +18,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"url": page_url(HISTORY + i), "high_value": i in high_value} for i in range(NEW)]
 
 
+# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
+# number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="margin on an outdated estimate",

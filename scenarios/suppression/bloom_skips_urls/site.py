@@ -26,11 +26,11 @@ async def main(process: Process) -> None:
 class Site:
     """The website's RPC handlers."""
 
-    def __init__(self, new: list[dict[str, Any]], log: Ledger) -> None:
+    def __init__(self, new_pages: list[dict[str, Any]], log: Ledger) -> None:
         self._log = log
-        self._hubs = pages.build_hubs(new)
-        self._high_value = [page["url"] for page in new if page["high_value"]]
-        self._known = {page["url"] for page in new} | {pages.page_url(number) for number in range(pages.HISTORY)}
+        self._hubs = pages.build_hubs(new_pages)
+        self._high_value = [page["url"] for page in new_pages if page["high_value"]]
+        self._known = {page["url"] for page in new_pages} | {pages.page_url(number) for number in range(pages.HISTORY)}
 
     async def sitemap(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         return OK, {"hubs": list(self._hubs), "high_value": self._high_value}

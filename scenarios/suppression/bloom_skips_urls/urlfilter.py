@@ -24,7 +24,7 @@ from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, shape_f
 from scenarios.suppression.bloom_skips_urls import pages
 
 ALARM_AT = 0.02
-LEVEL_EVERY = 50
+LEVEL_EVERY = 50  # new entries between trace events with the fill level
 
 
 async def main(process: Process) -> None:

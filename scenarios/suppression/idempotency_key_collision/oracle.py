@@ -21,6 +21,7 @@ Terms = tuple[str, int, str]  # (user, cents, recipient)
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every payment was charged exactly once and confirmed."""
     intents = records.truth()["workload"]
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
@@ -42,17 +43,17 @@ def judge(records: Records, params: Params) -> Judgement:
     if params.toggles["key"] == "user+batch":
         coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= COLLISIONS_MIN
     violations = _violations(intents, charged, outcomes)
-    missing = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
+    missing_cents = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
     metrics = {
         "intents": len(intents),
         "told_ok": len(confirmed),
         "charges": len(charged),
-        "missing_cents": missing,
+        "missing_cents": missing_cents,
         "replays": sum(line["kind"] == "replayed" for line in ledger),
         "mismatches": sum(line["kind"] == "mismatch" for line in ledger),
     }
     finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
-    return Judgement(violations, coverage, metrics, fix_checks, finished)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _terms(record: Any) -> Terms:
@@ -64,12 +65,12 @@ def _violations(intents: list[dict[str, Any]], charged: list[Line], outcomes: As
     charges = Counter(map(_terms, charged))
     expected = Counter(map(_terms, intents))
     lost = []
-    left = Counter(charges)
+    unmatched = Counter(charges)
     for intent in intents:
         if intent["id"] not in outcomes.told:
             continue
-        left[_terms(intent)] -= 1
-        if left[_terms(intent)] < 0:
+        unmatched[_terms(intent)] -= 1
+        if unmatched[_terms(intent)] < 0:
             response = outcomes.told[intent["id"]]
             lost.append(
                 Evidence(

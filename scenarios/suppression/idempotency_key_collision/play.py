@@ -37,6 +37,8 @@ def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
     return [rents[0], utilities, *rents[1:]]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="key from user, amount and recipient",

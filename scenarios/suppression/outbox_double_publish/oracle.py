@@ -13,19 +13,20 @@ from collections import Counter
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-BATCH = 5
+BATCH = 5  # events per relay batch
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    toggles = params.toggles
+    """Check that each order's event was applied exactly once, and that both crashes were exercised."""
+    settings = params.toggles
     placed = {line["event"]: line for line in records.ledger("orders")}
     ledger = records.ledger("inventory")
     applied = [line for line in ledger if line["kind"] == "decremented"]
     dropped = [line for line in ledger if line["kind"] == "dropped"]
-    last_relay_event = records.last_words("relay")
+    last_relay_event = records.last_words("relay")  # the last trace event before the crash
     expected = [order["id"] for order in records.truth()["workload"]]
-    again = len(ledger) - len({line["event"] for line in ledger})
-    expected_duplicates = (BATCH if toggles["mark"] == "after" else 0) + (1 if toggles["qos"] == "1" else 0)
+    redeliveries = len(ledger) - len({line["event"] for line in ledger})
+    expected_duplicates = (BATCH if settings["mark"] == "after" else 0) + (1 if settings["qos"] == "1" else 0)
     fix_checks: dict[str, bool] = {}
     coverage = {
         "every order was placed once, with its event": bool(expected) and _order_ids(placed) == sorted(expected),
@@ -34,36 +35,37 @@ def judge(records: Records, params: Params) -> Judgement:
         "the consumer crashed between apply and acknowledge": _is_event(
             records.last_words("inventory"), "inv.after_apply_before_ack"
         ),
-        "the expected duplicates were delivered": again >= expected_duplicates,
+        "the expected duplicates were delivered": redeliveries >= expected_duplicates,
     }
-    if toggles["consumer_dedup"] == "on" and toggles["dedup_store"] == "same_txn":
+    if settings["consumer_dedup"] == "on" and settings["dedup_store"] == "same_txn":
         fix_checks["all duplicates were dropped"] = len(dropped) >= expected_duplicates
     metrics = {
         "events": len(placed),
         "decrements": len(applied),
         "dropped": len(dropped),
-        "came_again": again,
+        "came_again": redeliveries,
         "published": sum(line["type"] == "ok" for line in records.history("relay")),
     }
-    over = records.all_done()
-    finished = {"the relay and the consumer finished processing": over}
-    return Judgement(_violations(placed, applied, over=over), coverage, metrics, fix_checks, finished)
+    all_done = records.all_done()
+    finished = {"the relay and the consumer finished processing": all_done}
+    violations = _violations(placed, applied, all_done=all_done)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
-def _violations(placed: dict[str, Line], applied: list[Line], *, over: bool) -> tuple[Evidence, ...]:
-    """Return all violations. Missing events count only once processing has finished (`over`)."""
+def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool) -> tuple[Evidence, ...]:
+    """Return all violations. Missing events count only once processing has finished (`all_done`)."""
     count = exactly_once(placed, (line["event"] for line in applied))
-    twice = [
+    duplicates = [
         Evidence(
             "counted_twice",
-            (first.where, again.where),
+            (first.where, duplicate.where),
             f"{_describe_event(placed, first['event'])}: "
-            f"processed as message {first['message']} and again as {again['message']}",
+            f"processed as message {first['message']} and again as {duplicate['message']}",
             subjects=(first["event"],),
         )
-        for first, again in repeats(applied, lambda line: line["event"])
+        for first, duplicate in repeats(applied, lambda line: line["event"])
     ]
-    never = [
+    missing = [
         Evidence(
             "never_counted",
             (placed[event].where,),
@@ -71,14 +73,14 @@ def _violations(placed: dict[str, Line], applied: list[Line], *, over: bool) -> 
             subjects=(event,),
         )
         for event in count.missing
-        if over
+        if all_done
     ]
-    first_of = {line["event"]: line for line in reversed(applied)}
+    first_applied = {line["event"]: line for line in reversed(applied)}
     unexpected = [
-        Evidence("strange_event", (first_of[event].where,), f"{event}: event matches no order", subjects=(event,))
-        for event in count.strange
+        Evidence("strange_event", (first_applied[event].where,), f"{event}: event matches no order", subjects=(event,))
+        for event in count.strange  # not in the workload
     ]
-    return (*twice, *never, *unexpected)
+    return (*duplicates, *missing, *unexpected)
 
 
 def _describe_event(placed: dict[str, Line], event: str) -> str:

@@ -15,14 +15,16 @@ REPEAT_ORDERS = {12: 40, 23: 47}  # index -> index of a later order with an iden
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return one-unit orders from distinct customers, except for the repeat purchases in `REPEAT_ORDERS`."""
     customers = [f"customer-{number}" for number in rng.sample(range(1_000, 10_000), ORDERS)]
-    for first, again in REPEAT_ORDERS.items():
-        customers[again] = customers[first]
+    for first, repeat in REPEAT_ORDERS.items():
+        customers[repeat] = customers[first]
     return [
         {"id": f"order-{1_001 + i}", "customer": customer, "sku": "sku-7", "units": 1}
         for i, customer in enumerate(customers)
     ]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="consumer deduplication only",

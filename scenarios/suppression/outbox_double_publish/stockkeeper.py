@@ -86,8 +86,8 @@ class Stock:
             if not self._record_key(key) and dedup:
                 return Entry("dropped", line)
             self._db.execute("UPDATE stock SET units = units - 1")
-            left = self._db.execute("SELECT units FROM stock").fetchone()[0]
-            return ledger_outbox.insert_entry(self._db, "decremented", {**line, "stock": left})
+            remaining = self._db.execute("SELECT units FROM stock").fetchone()[0]
+            return ledger_outbox.insert_entry(self._db, "decremented", {**line, "stock": remaining})
 
     def _record_key(self, key: str) -> bool:
         """Record a key and return whether it was new. Call this inside the transaction."""

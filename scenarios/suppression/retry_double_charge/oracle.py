@@ -15,10 +15,11 @@ from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records,
 
 CLIENT = "checkout"
 LOST_RESPONSES = 10
-OVERLAPPING = 5
+OVERLAPPING = 5  # retries that must overlap their first attempt
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every payment was charged exactly once and confirmed."""
     payments = [payment["id"] for payment in records.truth()["workload"]]
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
@@ -38,7 +39,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "told_busy": sum(line["kind"] == "busy" for line in ledger),
     }
     finished = {"every payment got a response or ran out of retries": not outcomes.unfinished}
-    return Judgement(_violations(payments, charged, outcomes), coverage, metrics, fix_checks, finished)
+    return Judgement(_violations(payments, charged, outcomes), coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _coverage(records: Records, params: Params, ledger: list[Line], history: list[Line]) -> dict[str, bool]:
@@ -67,11 +68,11 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
     doubles = [
         Evidence(
             "double_charge",
-            (first.where, again.where),
-            f"{first['payment']}: charged for both request {first['request']} and request {again['request']}",
+            (first.where, duplicate.where),
+            f"{first['payment']}: charged for both request {first['request']} and request {duplicate['request']}",
             subjects=(first["payment"],),
         )
-        for first, again in repeats(charged, lambda line: line["payment"])
+        for first, duplicate in repeats(charged, lambda line: line["payment"])
     ]
     phantoms = [
         Evidence(
@@ -93,19 +94,23 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
         Evidence("refused", (line.where,), f"{payment}: rejected by payd", subjects=(payment,))
         for payment, line in outcomes.refused.items()
     ]
-    first_of = {line["payment"]: line for line in reversed(charged)}
+    first_charge = {line["payment"]: line for line in reversed(charged)}
     unexpected = [
         Evidence(
-            "strange_charge", (first_of[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
+            "strange_charge", (first_charge[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
         )
-        for payment in count.strange
+        for payment in count.strange  # not in the workload
     ]
     return (*doubles, *phantoms, *unknown, *rejected, *unexpected)
 
 
-def _hits(records: Records, do: str) -> dict[str, int]:
+def _hits(records: Records, fault_kind: str) -> dict[str, int]:
     """Map each payment affected by a fault to the time at which it was affected."""
-    return {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit" and line["do"] == do}
+    return {
+        line["value"]: line["mono_ns"]
+        for line in records.faults()
+        if line["phase"] == "hit" and line["do"] == fault_kind
+    }
 
 
 def _payments_with_lost_responses(records: Records, charged: list[Line]) -> set[str]:
@@ -127,7 +132,11 @@ def _slow_payments(records: Records, ledger: list[Line], history: list[Line]) ->
         for line in ledger
         if line["payment"] in delayed and line["request"] == first.get(line["payment"])
     }
-    return {payment: at for payment, at in ended.items() if timed_out_ns.get(first[payment], at) < at}
+    return {
+        payment: completed_ns
+        for payment, completed_ns in ended.items()
+        if timed_out_ns.get(first[payment], completed_ns) < completed_ns
+    }
 
 
 def _overlapping(records: Records, ledger: list[Line], history: list[Line]) -> set[str]:
@@ -138,6 +147,6 @@ def _overlapping(records: Records, ledger: list[Line], history: list[Line]) -> s
             sent.setdefault(line["value"]["intent"], []).append(line["time"])
     return {
         payment
-        for payment, at in _slow_payments(records, ledger, history).items()
-        if len(sent[payment]) > 1 and sent[payment][1] < at
+        for payment, completed_ns in _slow_payments(records, ledger, history).items()
+        if len(sent[payment]) > 1 and sent[payment][1] < completed_ns
     }

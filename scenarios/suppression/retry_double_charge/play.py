@@ -17,6 +17,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"p-{number:02}", "cents": rng.randrange(100, 100_000)} for number in range(1, PAYMENTS + 1)]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="client key without server deduplication",

@@ -34,8 +34,10 @@ Reply = tuple[int, dict[str, Any]]
 async def main(process: Process) -> None:
     args = process.args
     accounts = {account_name(process.name, number): args["cents"] for number in range(1, args["accounts"] + 1)}
-    book = BankDatabase(str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table")
-    bank = Bank(book, Ledger.open(process.ledger_path, process.tasks), args["lock_wait_ms"] / 1_000)
+    database = BankDatabase(
+        str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table"
+    )
+    bank = Bank(database, Ledger.open(process.ledger_path, process.tasks), args["lock_wait_ms"] / 1_000)
     await bank.catch_up()
     if args["heuristic"] == "abort":
         process.tasks.create_task(bank.abort_heuristically(args["heuristic_ms"] / 1_000))
@@ -57,69 +59,69 @@ def bank_of(account: str) -> str:
 class Bank:
     """The bank's RPC handlers (the methods that take `args`) and its lock waits."""
 
-    def __init__(self, book: BankDatabase, ledger: Ledger, lock_wait_s: float) -> None:
-        self._book = book
+    def __init__(self, database: BankDatabase, ledger: Ledger, lock_wait_s: float) -> None:
+        self._database = database
         self._ledger = ledger
         self._lock_wait_s = lock_wait_s
         self._unlocked = asyncio.Event()
 
     async def catch_up(self) -> None:
         """Copy the log entries that are missing from the ledger after a crash."""
-        for entry in self._book.entries(self._ledger.count):
+        for entry in self._database.entries(self._ledger.count):
             await self._publish(entry)
 
     async def prepare(self, args: dict[str, Any]) -> Reply:
         """Vote on a transfer; 200 means yes. A repeated request for a prepared transfer gets the same vote."""
         part = Prepared(args["txn"], args["account"], args["cents"])
-        if self._book.state(part.id) == "":
+        if self._database.state(part.id) == "":
             holder = await self._wait_until_unlocked(part.account)
             # The transfer may have been aborted during the wait.
-            if self._book.state(part.id) == "":
+            if self._database.state(part.id) == "":
                 await self._publish(
-                    self._book.refuse(part, "lock", holder=holder) if holder else self._book.prepare(part)
+                    self._database.refuse(part, "lock", holder=holder) if holder else self._database.prepare(part)
                 )
-        return (OK if self._book.state(part.id) == "prepared" else NO), {}
+        return (OK if self._database.state(part.id) == "prepared" else NO), {}
 
     async def resolve(self, args: dict[str, Any]) -> Reply:
         """Apply the coordinator's decision. Respond with 409 if this bank already has a different outcome."""
         outcome: Outcome = args["outcome"]
         await self._resolve(args["txn"], outcome, args["caller"])
-        state = self._book.state(args["txn"])
+        state = self._database.state(args["txn"])
         return (OK if (state == "committed") == (outcome == "commit") else NO), {"state": state}
 
     async def in_doubt(self, _args: dict[str, Any]) -> Reply:
-        return OK, {"txns": [part.id for part in self._book.in_doubt()]}
+        return OK, {"txns": [part.id for part in self._database.in_doubt()]}
 
     async def move(self, args: dict[str, Any]) -> Reply:
         """Transfer money between two accounts of this bank."""
         holder = await self._wait_until_unlocked(args["source"], args["target"])
         if holder:
-            await self._publish(self._book.log_lock_timeout(args["txn"], args["source"], holder))
+            await self._publish(self._database.log_lock_timeout(args["txn"], args["source"], holder))
             return BUSY, {"holder": holder}
-        entry = self._book.move(args["txn"], args["source"], args["target"], args["cents"])
+        entry = self._database.move(args["txn"], args["source"], args["target"], args["cents"])
         await self._publish(entry)
         return (OK if entry.kind == "moved" else NO), {}
 
     async def step(self, args: dict[str, Any]) -> Reply:
         """Run one saga step. A repeated request has no effect and gets the same response."""
         part = Prepared(args["txn"], args["account"], args["cents"])
-        entry = self._book.step(part, args["step"])
+        entry = self._database.step(part, args["step"])
         if entry is not None:
             await self._publish(entry)
-        return (OK if self._book.taken(part.id, args["step"]) else NO), {}
+        return (OK if self._database.taken(part.id, args["step"]) else NO), {}
 
     async def abort_heuristically(self, after_s: float) -> None:
         """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""
         since: dict[str, float] = {}
         while True:
             now = asyncio.get_running_loop().time()
-            since = {part.id: since.get(part.id, now) for part in self._book.in_doubt()}
-            for txn in [txn for txn, began in since.items() if now - began >= after_s]:
+            since = {part.id: since.get(part.id, now) for part in self._database.in_doubt()}
+            for txn in [txn for txn, since_s in since.items() if now - since_s >= after_s]:
                 await self._resolve(txn, "abort", HEURISTIC)
             await asyncio.sleep(after_s / 20)
 
     async def _resolve(self, txn: str, outcome: Outcome, by: str) -> None:
-        entry = self._book.resolve(txn, outcome, by)
+        entry = self._database.resolve(txn, outcome, by)
         if entry is not None:
             self._unlocked.set()
             self._unlocked = asyncio.Event()
@@ -132,10 +134,10 @@ class Bank:
         """
         try:
             async with asyncio.timeout(self._lock_wait_s):
-                while self._book.holder(*accounts):
+                while self._database.holder(*accounts):
                     await self._unlocked.wait()
         except TimeoutError:
-            return self._book.holder(*accounts)
+            return self._database.holder(*accounts)
         return None
 
     async def _publish(self, entry: Entry) -> None:

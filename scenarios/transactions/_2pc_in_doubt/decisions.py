@@ -25,7 +25,7 @@ _RETRY_S = 0.05
 
 
 class DecisionLog(Protocol):
-    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
+    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
         """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
 
 
@@ -38,15 +38,15 @@ class LocalDecisionLog:
         if len(complete) < len(content):
             os.truncate(path, len(complete))
         lines = (msgspec.json.decode(line) for line in complete.splitlines())
-        self._known: dict[str, Outcome] = {line["txn"]: line["outcome"] for line in lines}
+        self._decisions: dict[str, Outcome] = {line["txn"]: line["outcome"] for line in lines}
         self._file = LineFile(path)
 
-    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
-        if txn not in self._known:
-            self._file.write({"txn": txn, "outcome": wanted})
+    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
+        if txn not in self._decisions:
+            self._file.write({"txn": txn, "outcome": proposed})
             self._file.sync()
-            self._known[txn] = wanted
-        return self._known[txn]
+            self._decisions[txn] = proposed
+        return self._decisions[txn]
 
 
 class ReplicatedDecisionLog:
@@ -56,13 +56,13 @@ class ReplicatedDecisionLog:
         self._kv = kv
         self._prefix = prefix
 
-    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
+    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
         key = f"{self._prefix}decision/{txn}"
         absent = Compare(key, "create", "=", 0)
         while True:
             try:
-                if (await self._kv.txn((absent,), (Put(key, wanted),))).succeeded:
-                    return wanted
+                if (await self._kv.txn((absent,), (Put(key, proposed),))).succeeded:
+                    return proposed
                 entry = await self._kv.get(key)
                 assert entry is not None
                 return "commit" if entry.value == "commit" else "abort"

@@ -24,7 +24,8 @@ from scenarios.lines import now_ns
 
 class Leadership(Protocol):
     @property
-    def held(self) -> bool: ...
+    def held(self) -> bool:
+        """Whether this coordinator currently considers itself the leader."""
 
 
 class SoleLeadership:
@@ -34,15 +35,15 @@ class SoleLeadership:
 
 
 class LeaseLeadership:
-    """Lease-based leadership. Run `contend` as a task. `tell` is called each time this process becomes the leader."""
+    """Lease-based leadership. Run `contend` as a task. `on_elected` is called each time this process takes over."""
 
     def __init__(
-        self, kv: Kv, key: str, lease_ms: float, tell: Callable[[], None], clock_ns: Callable[[], int] = now_ns
+        self, kv: Kv, key: str, lease_ms: float, on_elected: Callable[[], None], clock_ns: Callable[[], int] = now_ns
     ) -> None:
         self._kv = kv
         self._key = key
         self._lease_ns = lease_ms * 1e6
-        self._on_elected = tell
+        self._on_elected = on_elected
         self._clock_ns = clock_ns
         self._candidate_id = secrets.token_hex(8)  # random, so that a restarted process is a different candidate
         self._renewals = 0
@@ -55,6 +56,7 @@ class LeaseLeadership:
         return self._renewed_ns is not None and self._clock_ns() - self._renewed_ns < self._lease_ns
 
     async def contend(self) -> None:
+        """Try to acquire or renew the lease eight times per lease period, forever."""
         while True:
             await self.try_acquire_or_renew()
             await asyncio.sleep(self._lease_ns / 8e9)

@@ -55,30 +55,33 @@ PartsByTransfer = dict[str, _Part]
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every transfer was atomic, was resolved in time, and was reported correctly."""
     ledgers = {bank: records.ledger(bank) for bank in BANKS}
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
-    books = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
+    parts_by_bank = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
     requests = {item["id"]: item for item in records.truth()["workload"]}
     outcomes = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
     limit_ns = LIMIT_MS * 1_000_000 * params.scale
     cutoff_ns = records.ended_ns() - limit_ns  # a transfer opened after this time is not overdue yet
     violations = (
-        *_in_doubt(books, limit_ns, cutoff_ns),
-        *_torn_transfers(books),
+        *_in_doubt(parts_by_bank, limit_ns, cutoff_ns),
+        *_torn_transfers(parts_by_bank),
         *_first_wrong_sum(lines, cutoff_ns),
-        *_misreported_outcomes(books, lines, outcomes, cutoff_ns),
+        *_misreported_outcomes(parts_by_bank, lines, outcomes, cutoff_ns),
         *_unrequested_changes(lines, requests),
     )
-    died, restarted = _crash_and_restart_times(records)
+    crashed_ns, restarted_ns = _crash_and_restart_times(records)
     required_open = OPEN_MIN_BY_KILL_POINT.get(params.toggles["kill_point"], OPEN_MIN)
     coverage = {
-        f"{required_open} or more transfers were open at the coordinator crash": len(_open_at(books, died))
+        f"{required_open} or more transfers were open at the coordinator crash": len(
+            _open_at(parts_by_bank, crashed_ns)
+        )
         >= required_open,
         "transfers succeeded before the crash": any(
-            line["kind"] in _CHANGES and died and line["at_ns"] < died for line in lines
+            line["kind"] in _CHANGES and crashed_ns and line["at_ns"] < crashed_ns for line in lines
         ),
         "transfers resumed after the coordinator restarted": any(
-            line["kind"] in _CHANGES and restarted and line["at_ns"] > restarted for line in lines
+            line["kind"] in _CHANGES and restarted_ns and line["at_ns"] > restarted_ns for line in lines
         ),
         "a bank rejected an invalid transfer": any(
             line["kind"] == "refused" and line["reason"] != "lock" for line in lines
@@ -87,15 +90,15 @@ def judge(records: Records, params: Params) -> Judgement:
     finished = {
         "no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= cutoff_ns
     }
-    return Judgement(violations, coverage, _metrics(books, lines, outcomes), finished=finished)
+    return Judgement(violations, coverage, _metrics(parts_by_bank, lines, outcomes), finished=finished)
 
 
 def _parts_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
-    book: PartsByTransfer = {}
+    bank_parts: PartsByTransfer = {}
     for line in ledger:
         if line["kind"] in ("prepared", "committed", "aborted", "refused", "stepped"):
-            book.setdefault(line["txn"], _Part()).add(line)
-    return book
+            bank_parts.setdefault(line["txn"], _Part()).add(line)
+    return bank_parts
 
 
 def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
@@ -105,20 +108,25 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
         for line in records.supervisor()
         if line["process"] == COORDINATOR and line["event"] in ("started", "exited")
     ]
-    died = next((line["mono_ns"] for line in events if line["event"] == "exited" and line["status"] < 0), None)
-    restarted = next(
-        (line["mono_ns"] for line in events if line["event"] == "started" and died and line["mono_ns"] > died), None
+    crashed_ns = next((line["mono_ns"] for line in events if line["event"] == "exited" and line["status"] < 0), None)
+    restarted_ns = next(
+        (
+            line["mono_ns"]
+            for line in events
+            if line["event"] == "started" and crashed_ns and line["mono_ns"] > crashed_ns
+        ),
+        None,
     )
-    return died, restarted
+    return crashed_ns, restarted_ns
 
 
-def _open_at(books: dict[str, PartsByTransfer], moment_ns: int | None) -> set[str]:
+def _open_at(parts_by_bank: dict[str, PartsByTransfer], moment_ns: int | None) -> set[str]:
     """Return the transfers that were prepared at both banks, or had begun as a saga, but were not finished at both."""
 
     def before(line: Line | None) -> bool:
         return line is not None and moment_ns is not None and line["at_ns"] < moment_ns
 
-    source, target = (books[bank] for bank in BANKS)
+    source, target = (parts_by_bank[bank] for bank in BANKS)
     prepared = {
         txn for txn in source.keys() & target.keys() if before(source[txn].prepared) and before(target[txn].prepared)
     }
@@ -131,11 +139,11 @@ def _open_at(books: dict[str, PartsByTransfer], moment_ns: int | None) -> set[st
 # Violations
 
 
-def _in_doubt(books: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
+def _in_doubt(parts_by_bank: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
     """Yield one violation per transfer that stayed prepared too long, listing each affected bank."""
     waited: dict[str, list[tuple[str, _Part]]] = {}
-    for bank, book in books.items():
-        for txn, part in book.items():
+    for bank, bank_parts in parts_by_bank.items():
+        for txn, part in bank_parts.items():
             if part.prepared is None:
                 continue
             overdue = part.prepared["at_ns"] <= cutoff_ns if part.end is None else _wait_ns(part) > limit_ns
@@ -160,8 +168,9 @@ def _wait_ns(part: _Part) -> int:
     return int(part.end["at_ns"] - part.prepared["at_ns"]) if part.end is not None else 0
 
 
-def _torn_transfers(books: dict[str, PartsByTransfer]) -> Iterator[Evidence]:
-    source, target = (books[bank] for bank in BANKS)
+def _torn_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Iterator[Evidence]:
+    """Yield the transfers that one bank committed and the other aborted or rejected."""
+    source, target = (parts_by_bank[bank] for bank in BANKS)
     for txn in source:
         ends = [part.end for part in (source[txn], target.get(txn, _Part())) if part.end is not None]
         if len(ends) == len(BANKS) and len({line["kind"] == "committed" for line in ends}) == len(BANKS):
@@ -179,11 +188,11 @@ def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
         _update_open(open_now, line)
         at_end = number == len(lines) - 1 and all(since_ns <= cutoff_ns for since_ns in open_now.values())
         if change and (at_end or not open_now):
-            what = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
+            summary = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
             yield Evidence(
                 "sum",
                 (line.where,),
-                f"{what} {'at the end of the run' if at_end else 'with no transfer open'}",
+                f"{summary} {'at the end of the run' if at_end else 'with no transfer open'}",
                 subjects=(),
             )
             return
@@ -211,7 +220,7 @@ def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
 
 
 def _misreported_outcomes(
-    books: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line], cutoff_ns: float
+    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line], cutoff_ns: float
 ) -> Iterator[Evidence]:
     """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
     open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > cutoff_ns}
@@ -225,7 +234,7 @@ def _misreported_outcomes(
             matches = (transfer["id"] in moved) == succeeded
         else:
             cents = transfer["cents"] if succeeded else 0
-            matches = [books[bank].get(transfer["id"], _Part()).cents for bank in BANKS] == [-cents, cents]
+            matches = [parts_by_bank[bank].get(transfer["id"], _Part()).cents for bank in BANKS] == [-cents, cents]
         if not matches:
             yield Evidence(
                 "word",
@@ -255,19 +264,26 @@ def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object
 def _matches_request(line: Line, request: dict[str, object]) -> bool:
     if line["kind"] == "moved":
         return all(line[name] == request[name] for name in ("source", "target", "cents"))
-    here = "source" if line["cents"] < 0 or line.get("step") == "give_back" else "target"
-    return (line["account"], abs(line["cents"])) == (request[here], request["cents"])
+    side = "source" if line["cents"] < 0 or line.get("step") == "give_back" else "target"
+    return (line["account"], abs(line["cents"])) == (request[side], request["cents"])
 
 
 def _where(lines: Iterable[Line | None]) -> tuple[str, ...]:
     return tuple(line.where for line in lines if line is not None)
 
 
-def _metrics(books: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line]) -> dict[str, int | float]:
-    waits = [_wait_ns(part) for book in books.values() for part in book.values() if part.prepared is not None]
+def _metrics(
+    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line]
+) -> dict[str, int | float]:
+    waits = [
+        _wait_ns(part)
+        for bank_parts in parts_by_bank.values()
+        for part in bank_parts.values()
+        if part.prepared is not None
+    ]
     kinds = Counter(line["kind"] for line in lines)
     return {
-        "committed": sum(part.cents < 0 for part in books[BANKS[0]].values()),
+        "committed": sum(part.cents < 0 for part in parts_by_bank[BANKS[0]].values()),
         "moved": kinds["moved"],
         "gave_up_waiting": kinds["blocked"]
         + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in lines),

@@ -50,6 +50,8 @@ def _pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
         yield from ((f"A{source}", f"B{target}") for source, target in zip(sources, targets, strict=True))
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="saga instead of 2PC",

@@ -111,6 +111,7 @@ class TransferSaga:
         self._in_progress: set[str] = set()
 
     async def transfer(self, txn: str, parts: Parts) -> bool:
+        """Log and run a transfer. Return whether both the debit and the credit were applied."""
         await self._log.begin(txn, parts)
         return await self._run(txn, parts)
 

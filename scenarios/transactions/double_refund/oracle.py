@@ -15,6 +15,7 @@ RETRIES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every refund was issued exactly once and confirmed."""
     expected = [intent["id"] for intent in records.truth()["workload"]]
     ledger = records.ledger(SERVICE)
     history = records.history(CLIENT)
@@ -26,9 +27,9 @@ def judge(records: Records, params: Params) -> Judgement:
     coverage = {"refundd crashed three times between commit and response": len(stranded) >= CRASHES}
     full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
     if full_fix.items() <= params.toggles.items():
-        again = {_refund_id(line) for line in replayed}
+        replayed_ids = {_refund_id(line) for line in replayed}
         fix_checks["each interrupted refund was retried and returned its stored result"] = (
-            bool(stranded) and stranded <= again
+            bool(stranded) and stranded <= replayed_ids
         )
     metrics = {
         "refunds_wanted": len(expected),
@@ -38,7 +39,7 @@ def judge(records: Records, params: Params) -> Judgement:
         "replayed": len(replayed),
     }
     finished = {"every refund got a response or was abandoned": not outcomes.unfinished}
-    return Judgement(_violations(expected, refunded, outcomes), coverage, metrics, fix_checks, finished)
+    return Judgement(_violations(expected, refunded, outcomes), coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _refund_id(line: Line) -> str:
@@ -50,11 +51,12 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
     doubles = [
         Evidence(
             "double_refund",
-            (first.where, again.where),
-            f"{_refund_id(first)}: refunded for request {first['request']} and again for request {again['request']}",
+            (first.where, duplicate.where),
+            f"{_refund_id(first)}: refunded for request {first['request']} "
+            f"and again for request {duplicate['request']}",
             subjects=(),
         )
-        for first, again in repeats(refunded, _refund_id)
+        for first, duplicate in repeats(refunded, _refund_id)
     ]
     missing = [
         Evidence("missing_refund", (line.where,), f"{name}: confirmed but never refunded", subjects=())
@@ -74,9 +76,11 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
         Evidence("refused", (line.where,), f"{name}: refund request rejected", subjects=())
         for name, line in outcomes.refused.items()
     ]
-    first_of = {_refund_id(line): line for line in reversed(refunded)}
+    first_refund = {_refund_id(line): line for line in reversed(refunded)}
     unexpected = [
-        Evidence("strange_refund", (first_of[name].where,), f"{name}: refunded but not in the workload", subjects=())
-        for name in count.strange
+        Evidence(
+            "strange_refund", (first_refund[name].where,), f"{name}: refunded but not in the workload", subjects=()
+        )
+        for name in count.strange  # not in the workload
     ]
     return (*doubles, *missing, *unknown, *rejected, *unexpected)

@@ -24,6 +24,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="results stored in memory",

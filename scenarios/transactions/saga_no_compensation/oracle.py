@@ -42,6 +42,7 @@ _KINDS = {
 
 
 def judge(records: Records, params: Params) -> Judgement:
+    """Check that every booking was either completed or fully compensated."""
     expected = [booking["id"] for booking in records.truth()["workload"]]
     bookings = _bookings(records)
     rejections = [line for recorded in bookings.values() for line in recorded.refused]
@@ -107,21 +108,21 @@ def _violations(expected: list[str], bookings: dict[str, Booking]) -> Iterator[E
             yield _evidence(
                 "refunded_with_ticket", booking, recorded, f"{booking}: refunded, but the ticket is still valid"
             )
-        for rule, what, lines in (
+        for rule, action, lines in (
             ("refunded_twice", "refunded", recorded.refunded),
             ("charged_twice", "charged", recorded.charged),
             ("two_tickets", "ticket issued", recorded.ticketed),
             ("two_rooms", "room booked", recorded.roomed),
         ):
             if len(lines) > 1:
-                yield _evidence(rule, booking, recorded, f"{booking}: {what} {len(lines)} times")
+                yield _evidence(rule, booking, recorded, f"{booking}: {action} {len(lines)} times")
         if recorded.roomed and (paid < 1 or tickets < 1):
             yield _evidence("room_without_flight", booking, recorded, f"{booking}: room booked without a paid flight")
 
 
 def _shared_places(records: Records) -> Iterator[Evidence]:
     """Yield places that two bookings hold at once, and nonexistent rooms. A cancelled place may be reassigned."""
-    for service, thing in (("flight", "seat"), ("hotel", "room")):
+    for service, place_kind in (("flight", "seat"), ("hotel", "room")):
         holders: dict[int, Line] = {}
         for line in records.ledger(service):
             if line["kind"] == "cancelled":
@@ -130,9 +131,9 @@ def _shared_places(records: Records) -> Iterator[Evidence]:
             elif line["kind"] == "booked":
                 before = holders.setdefault(line["place"], line)
                 if before is not line:
-                    text = f"{thing} {line['place']}: assigned to both {before['booking']} and {line['booking']}"
-                    yield Evidence(f"{thing}_shared", (before.where, line.where), text, subjects=())
-                if thing == "room" and line["place"] > ROOMS:
+                    text = f"{place_kind} {line['place']}: assigned to both {before['booking']} and {line['booking']}"
+                    yield Evidence(f"{place_kind}_shared", (before.where, line.where), text, subjects=())
+                if place_kind == "room" and line["place"] > ROOMS:
                     yield Evidence(
                         "no_such_room",
                         (line.where,),
@@ -184,14 +185,14 @@ def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
 def _crashed_before_compensation(records: Records, bookings: dict[str, Booking]) -> bool:
     """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
     deaths = records.deaths("coord", killed=True)
-    known = [
+    rejections_seen = [
         line
         for line in records.trace("coord", "saga.after_fail_before_compensate")
         if deaths and line["mono_ns"] < deaths[0]
     ]
-    if not known:
+    if not rejections_seen:
         return False
-    recorded = bookings.get(known[-1]["booking"], Booking())
+    recorded = bookings.get(rejections_seen[-1]["booking"], Booking())
     before = Counter(line["kind"] for line in _lines_of_booking(recorded) if line["mono_ns"] < deaths[0])
     return before["refused"] > 0 and before["refunded"] == 0
 

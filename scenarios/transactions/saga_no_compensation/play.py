@@ -19,6 +19,8 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKINGS + 1)]
 
 
+# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
+# required verdict, and `min_v` the minimum number of violations.
 METAMORPHIC = (
     Metamorphic(
         name="compensation with QoS 0",

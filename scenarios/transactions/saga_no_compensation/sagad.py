@@ -68,13 +68,14 @@ class Orchestrator:
             self._process.tasks.create_task(self._drive(saga))
 
     async def _drive(self, saga: Saga) -> None:
+        """Run a saga to its end, logging each new state before the next action."""
         try:
             while (action := next_action(self._plan(saga), saga)) is not None:
-                after = await self._perform(saga, action)
-                await self._log.write(after)
-                if saga.phase == "forward" and after.phase in ("undoing", "undone"):
+                next_state = await self._perform(saga, action)
+                await self._log.write(next_state)
+                if saga.phase == "forward" and next_state.phase in ("undoing", "undone"):
                     await _wait_at_failure_point(self._process, saga.id)
-                saga = after
+                saga = next_state
         except SagaConflict:
             self._process.trace("saga.overtaken", booking=saga.id)
         else:
@@ -86,6 +87,7 @@ class Orchestrator:
         return (Step("flight", "undo_flight" if compensates else ""), Step("room"))
 
     async def _perform(self, saga: Saga, action: str) -> Saga:
+        """Run one step or compensation and return the saga's next state."""
         name, method = _CALLS[action]
         if saga.phase == "undoing":
             return (

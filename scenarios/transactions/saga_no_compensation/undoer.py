@@ -14,11 +14,11 @@ from scenarios.transactions.saga_no_compensation import journey
 
 
 async def main(process: Process) -> None:
-    undoer = Compensator(process, Caller(process.socket_of("payd")), Caller(process.socket_of("flight")))
-    await serve(process.socket_of(process.name), {"undo": undoer.undo}, process.tasks)
+    compensator = Compensator(process, Caller(process.socket_of("payd")), Caller(process.socket_of("flight")))
+    await serve(process.socket_of(process.name), {"undo": compensator.undo}, process.tasks)
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
-            await journey.listen(process, bus, journey.ROOM_REFUSED, undoer.on_room_refused)
+            await journey.listen(process, bus, journey.ROOM_REFUSED, compensator.on_room_refused)
         await process.for_ever()
 
 
