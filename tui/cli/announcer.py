@@ -25,21 +25,20 @@ OUTCOME_LABELS: dict[str, str] = {
     CommandOutcome.FAILED: "Failed",
     CommandOutcome.NEEDLESS: "No effect",
 }
-# Display text for the codes in `FaultEnded.why`, which recordings store. Other codes are shown unchanged.
 
 
-def describe_command_results(batch: Iterable[Event], seat: str) -> list[str]:
-    """Describe the results of the commands that client `seat` sent. New faults are left to the `Announcer`."""
+def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
+    """Describe the results of the commands that client `client_name` sent. New faults are left to the `Announcer`."""
     lines = []
-    for done in (event for event in batch if isinstance(event, CommandDone) and event.seat == seat):
-        verb = verb_at(done.text)
-        command = display_command(done.text)
-        if done.outcome in OUTCOME_LABELS:
-            lines.append(f"{OUTCOME_LABELS[done.outcome]}: {command}: {done.answer}.")
-        elif not done.ok:
-            lines.append(f"Rejected: {done.answer or command}.")
+    for event_done in (event for event in batch if isinstance(event, CommandDone) and event.seat == client_name):
+        verb = verb_at(event_done.text)
+        command = display_command(event_done.text)
+        if event_done.outcome in OUTCOME_LABELS:
+            lines.append(f"{OUTCOME_LABELS[event_done.outcome]}: {command}: {event_done.answer}.")
+        elif not event_done.ok:
+            lines.append(f"Rejected: {event_done.answer or command}.")
         elif verb is None or not verb.lasts:
-            lines.append(f"Done: {command}{f': {done.answer}' if done.answer else ''}.")
+            lines.append(f"Done: {command}{f': {event_done.answer}' if event_done.answer else ''}.")
     return [plain(line) for line in lines]
 
 
@@ -60,14 +59,15 @@ class Announcer:
         self._advises = advises
         self._announced: Hashable = None  # the situation that was announced last
         self._pending: Hashable = None  # the situation that has not settled yet
-        self._last_just_now = ""
-        self._pending_since_us = self._changed_us = 0
-        self._last_fault_id = self._last_fault_end_us = (
-            0  # ID of the latest announced fault; time of the latest announced fault end
-        )
+        self._last_just_now = ""  # the leader gap or overlap that was announced last
+        self._pending_since_us = 0
+        self._changed_us = 0  # when the situation first differed from the announced one
+        self._last_fault_id = 0  # of the latest announced fault
+        self._last_fault_end_us = 0  # time of the latest announced fault end
         self._new_fault_ids: list[int] = []  # ids of the faults announced since the last sentence
 
     def poll(self, view: ClusterView, at_us: Micros) -> list[str]:
+        """Return the sentences that are due at `at_us`: fault starts and ends, leader changes, and the status."""
         lines = self._fault_announcements(view)
         if (past := just_now(view)) and past != self._last_just_now:
             lines.append(f"Just now: {past}.")
@@ -85,13 +85,13 @@ class Announcer:
             (past for past in view.past_faults if past.ended_us > self._last_fault_end_us),
             key=lambda past: past.ended_us,
         )
-        begun = sorted(
+        started = sorted(
             {f.id: f for f in (*active, *(past.fault for past in finished)) if f.id > self._last_fault_id}.items()
         )
-        lines = [f"Fault {number}: {display_command(fault.text)}." for number, fault in begun]
-        self._new_fault_ids += [number for number, _ in begun]
+        lines = [f"Fault {number}: {display_command(fault.text)}." for number, fault in started]
+        self._new_fault_ids += [number for number, _ in started]
         lines += map(_describe_fault_end, finished)
-        self._last_fault_id = max([self._last_fault_id, *(number for number, _ in begun)])
+        self._last_fault_id = max([self._last_fault_id, *(number for number, _ in started)])
         self._last_fault_end_us = max([self._last_fault_end_us, *(past.ended_us for past in finished)])
         return lines
 
@@ -106,8 +106,8 @@ class Announcer:
         if current != self._pending:
             self._pending = current
             self._pending_since_us = at_us
-        last = view.frozen or view.closed  # no further events will arrive
-        if not last and at_us - self._pending_since_us < SETTLED_US and at_us - self._changed_us < MAX_DELAY_US:
+        is_final = view.frozen or view.closed  # no further events will arrive
+        if not is_final and at_us - self._pending_since_us < SETTLED_US and at_us - self._changed_us < MAX_DELAY_US:
             return []
         self._announced = current
         self._pending = None

@@ -28,8 +28,8 @@ def benchmark_names() -> list[str]:
     return sorted(module.name for module in pkgutil.iter_modules(tui.tools.bench.suites.__path__))
 
 
-def _load(kind: str) -> ModuleType:
-    return importlib.import_module(f"tui.tools.bench.suites.{kind}")
+def _load(suite: str) -> ModuleType:
+    return importlib.import_module(f"tui.tools.bench.suites.{suite}")
 
 
 class BenchmarkGroup(click.Group):
@@ -44,13 +44,13 @@ class BenchmarkGroup(click.Group):
                 f"unknown benchmark {cmd_name!r}{did_you_mean(cmd_name, benchmark_names())} "
                 "(see faultline bench --help)"
             )
-        kind = _load(cmd_name)
+        suite = _load(cmd_name)
         as_json = click.Option(["--json", "as_json"], is_flag=True, help="Print the report as JSON.")
 
         def run(as_json: bool, **parameters: Any) -> int:
-            return _run(cmd_name, kind, as_json, parameters)
+            return _run(cmd_name, suite, as_json, parameters)
 
-        return click.Command(cmd_name, callback=run, params=[*kind.PARAMETERS, as_json], help=kind.__doc__)
+        return click.Command(cmd_name, callback=run, params=[*suite.PARAMETERS, as_json], help=suite.__doc__)
 
 
 @click.command("bench", cls=BenchmarkGroup)
@@ -58,13 +58,13 @@ def command() -> None:
     """Run benchmarks on this machine."""
 
 
-def _run(name: str, kind: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
+def _run(name: str, suite: ModuleType, as_json: bool, parameters: dict[str, Any]) -> int:
     from tui.tools.bench.machine import describe_machine, machine_line
 
     # Treat SIGTERM like Ctrl-C, so that child processes are shut down cleanly.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     host = describe_machine()
-    report = kind.measure(_print_progress, **parameters)
+    report = suite.measure(_print_progress, **parameters)
     targets = [target.document() for target in report.targets]
     if as_json:
         print(json.dumps({"bench": name, "machine": host, **report.document, "targets": targets}, ensure_ascii=False))

@@ -16,12 +16,12 @@ LIST = "?"
 def format_bug_list(live: bool) -> str:
     """Format each bug with its effect. With `live`, add how to trigger it; the simulator needs no such steps."""
     lines = []
-    for name, mistake in sorted(INJECTED_BUGS.items()):
-        how = ", then ".join(mistake.shown_by) or f"faultline sim --break {name}"
+    for name, bug in sorted(INJECTED_BUGS.items()):
+        trigger = ", then ".join(bug.shown_by) or f"faultline sim --break {name}"
         lines += [
             name,
-            *wrap_words(mistake.does, 80, first="  ", rest="  "),
-            *([f"  to trigger: {how}"] if live else []),
+            *wrap_words(bug.does, 80, first="  ", rest="  "),
+            *([f"  to trigger: {trigger}"] if live else []),
         ]
     return "\n".join(lines)
 

@@ -145,9 +145,9 @@ def command(
     for history in histories:
         try:
             code, report = _check_and_print(history, options)
-        except UsageError as refused:
-            code = print_error(str(refused), USAGE)
-            report = {"verdict": "malformed", "error": str(refused)}
+        except UsageError as error:
+            code = print_error(str(error), USAGE)
+            report = {"verdict": "malformed", "error": str(error)}
         codes.append(code)
         documents.append({"history": history, **report})
     worst = next(code for code in _WORST_FIRST if code in codes)
@@ -181,44 +181,43 @@ def _check_and_print(history: str, options: CheckOptions) -> tuple[int, dict[str
     built, which can be slow.
     """
     started = time.perf_counter()
-    where = "standard input" if history == "-" else history
-    progress = Progress(where)
+    source = "standard input" if history == "-" else history
+    progress = Progress(source)
     try:
         with _without_garbage_collection():
             operations, recorded = _load_operations(history, options, progress)
         # A lab begins with an empty store.
         initial = None if recorded and options.initial == UNSTATED else options.initial
         result = check_history(operations, options.steps, initial, progress.checker_callback(operations.count))
-    except (Malformed, TextDecodeError) as refused:
-        raise UsageError(f"{where}:{refused.line}: {refused.reason}") from None
+    except (Malformed, TextDecodeError) as error:
+        raise UsageError(f"{source}:{error.line}: {error.reason}") from None
     except MemoryError:
-        raise EnvironmentFailed(f"{where}: not enough memory to check this history") from None
+        raise EnvironmentFailed(f"{source}: not enough memory to check this history") from None
     finally:
         progress.end()
     ms = round((time.perf_counter() - started) * 1_000, 3)
     if not options.as_json:
-        print(mask_controls(format_verdict(where, operations, result, ms)), flush=True)
-    found = [build_witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
+        print(mask_controls(format_verdict(source, operations, result, ms)), flush=True)
+    witnesses = [build_witness(finding, operations.by_key[finding.key]) for finding in result.findings[:1]]
     if not options.as_json:
-        lines = format_details(operations, result, found, _width(), options.others)
+        lines = format_details(operations, result, witnesses, _width(), options.others)
         if lines and options.others:
             lines.append("")
         print("".join(f"{mask_controls(line)}\n" for line in lines), end="", flush=True)
-    return EXIT.get(result.verdict, UNKNOWN), build_json_report(
-        operations, result, found, ms
-    ) if options.as_json else {}
+    report = build_json_report(operations, result, witnesses, ms) if options.as_json else {}
+    return EXIT.get(result.verdict, UNKNOWN), report
 
 
 @contextmanager
 def _without_garbage_collection() -> Iterator[None]:
     """Disable garbage collection while loading. All records stay live, and scanning them costs 10% of the time."""
-    collects = gc.isenabled()
+    was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
         gc.freeze()
-        if collects:
+        if was_enabled:
             gc.enable()
 
 
@@ -232,20 +231,22 @@ def _width() -> int:
 def _load_operations(history: str, options: CheckOptions, progress: Progress) -> tuple[Operations, bool]:
     """Load a history. Return its operations and whether it came from a lab recording."""
     skipped = SkipReasons()
-    found, recorded = _read_entries(history, options.format, skipped)
+    records, recorded = _read_entries(history, options.format, skipped)
     if not recorded and Path(history).is_file():  # a regular file can be reread if the fast path fails
-        operations = build_operations_streaming(progress.track_reading(found), options.model, skipped)
+        operations = build_operations_streaming(progress.track_reading(records), options.model, skipped)
         if operations is not None:
             return operations, recorded
         skipped = SkipReasons()
-        found, _ = _read_entries(history, options.format, skipped)
-    return build_operations(progress.track_reading(found), options.model, skipped), recorded
+        records, _ = _read_entries(history, options.format, skipped)
+    return build_operations(progress.track_reading(records), options.model, skipped), recorded
 
 
-def _read_entries(history: str, name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
+def _read_entries(history: str, format_name: str, skipped: SkipReasons) -> tuple[Iterator[HistoryEntry], bool]:
     """Return a history's records and whether it is a lab recording. The text is freed after the last record."""
     if Path(history).is_dir():
-        inside = next((str(path) for name in _JEPSEN_HISTORY_FILES if (path := Path(history, name)).is_file()), "")
+        inside = next(
+            (str(path) for format_name in _JEPSEN_HISTORY_FILES if (path := Path(history, format_name)).is_file()), ""
+        )
         raise UsageError(f"{history} is a directory{f': check {inside} instead' if inside else ', not a history file'}")
     if history != "-" and starts_with(history, MARK):
         return iter(_read_recording(history, skipped)), True
@@ -256,10 +257,10 @@ def _read_entries(history: str, name: str, skipped: SkipReasons) -> tuple[Iterat
         raise UsageError(f"{history} is a compressed recording: decompress it first")
     if data.startswith(_JEPSEN):
         raise Malformed(1, "Jepsen's binary format is not supported: check history.edn in the same directory")
-    return entries(_decode(data, name), name, skipped), False
+    return entries(_decode(data, format_name), format_name, skipped), False
 
 
-def _decode(data: bytes, name: str) -> str:
+def _decode(data: bytes, format_name: str) -> str:
     """Decode a history. Tolerate invalid bytes in a Jepsen log, which also contains other programs' output.
 
     The log parser still rejects invalid bytes inside an operation.
@@ -269,7 +270,7 @@ def _decode(data: bytes, name: str) -> str:
     except TextDecodeError:
         text = decode_text(data, strays=True)
         with suppress(Malformed):
-            if (name or detect_format(text)) == "jepsen-log":
+            if (format_name or detect_format(text)) == "jepsen-log":
                 return text
         raise
 

@@ -23,8 +23,8 @@ _RECORDS_PER_CHECK = 10_000
 class Progress:
     """Reports progress on one history. Call `end` before writing any other output."""
 
-    def __init__(self, where: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:
-        self._where = where
+    def __init__(self, source: str, file: TextIO | None = None, clock: Callable[[], float] = time.monotonic) -> None:
+        self._where = source
         self._file = file or sys.stderr
         self._clock = clock
         self._is_terminal = self._file.isatty()
@@ -56,13 +56,13 @@ class Progress:
             self._line_shown = False
             self._write("\r\x1b[K")
 
-    def _report(self, what: str) -> None:
+    def _report(self, message: str) -> None:
         now_s = self._clock()
         if now_s < self._next_s:
             return
         self._next_s = now_s + (_TERMINAL_EVERY_S if self._is_terminal else _LINES_EVERY_S)
         self._line_shown = self._is_terminal
-        self._write(f"\r{what}\x1b[K" if self._is_terminal else f"{self._where}: {what}\n")
+        self._write(f"\r{message}\x1b[K" if self._is_terminal else f"{self._where}: {message}\n")
 
     def _write(self, text: str) -> None:
         try:

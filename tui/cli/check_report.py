@@ -1,4 +1,8 @@
-"""Formats the results of `faultline check` as text and as JSON."""
+"""Formats the results of `faultline check` as text and as JSON.
+
+A witness is a small set of operations on one key that cannot be linearized. Its culprit is the operation whose result
+the others cannot explain.
+"""
 
 from __future__ import annotations
 
@@ -37,38 +41,42 @@ _SEPARATE_FILES_HINT = (
 )
 
 
-def format_verdict(where: str, operations: Operations, judgement: HistoryResult, ms: float) -> str:
+def format_verdict(source: str, operations: Operations, result: HistoryResult, ms: float) -> str:
     """Format the first line of the report: the verdict and the size of the history."""
-    took = f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1_000:.0f} s"
+    elapsed = f"{ms:.0f} ms" if ms < 10_000 else f"{ms / 1_000:.0f} s"
     size = f"{_format_count(operations.count, 'operation')} on {_format_count(len(operations.by_key), 'key')}"
-    about = f"{size}, model {operations.model}, {took}"
-    return f"{where}: {judgement.verdict.upper().replace('-', ' ')}  ({about})"
+    about = f"{size}, model {operations.model}, {elapsed}"
+    return f"{source}: {result.verdict.upper().replace('-', ' ')}  ({about})"
 
 
-def _format_count(count: int, what: str) -> str:
-    return f"{count} {what}" if count == 1 else f"{count:,} {what}s"
+def _format_count(count: int, noun: str) -> str:
+    return f"{count} {noun}" if count == 1 else f"{count:,} {noun}s"
 
 
 def format_details(
-    operations: Operations, judgement: HistoryResult, found: list[Witness], width: int = WIDTH, of_several: bool = False
+    operations: Operations,
+    result: HistoryResult,
+    witnesses: list[Witness],
+    width: int = WIDTH,
+    of_several: bool = False,
 ) -> list[str]:
     """Format the rest of the report: a diagram of the first violation, undecided keys and skipped records.
 
     `of_several` is set if other histories are checked in the same invocation.
     """
     lines = []
-    for witness in found:
+    for witness in witnesses:
         parts = (
             wrap_to_width(_SEPARATE_FILES_HINT, width)
             if of_several and witness.reason and witness.reason.kind == UNWRITTEN
             else []
         )
         lines += ["", *_headline(witness, width), *parts, "", *draw_witness(witness, width)]
-    others = [finding.key or "the register" for finding in judgement.findings[1:]]
+    others = [finding.key or "the register" for finding in result.findings[1:]]
     if others:
         more = ", …" if len(others) > _UNDECIDED_SHOWN else ""
         lines += ["", *wrap_to_width(f"also violated: {', '.join(others[:_UNDECIDED_SHOWN])}{more}", width)]
-    lines += _undecided_lines(operations, judgement, width)
+    lines += _undecided_lines(operations, result, width)
     if operations.passed_over:
         skipped = ", ".join(
             f"{_SKIP_LABELS.get(what, what)} ({count:,})" for what, count in operations.passed_over.items()
@@ -128,44 +136,49 @@ def _describe_reason(reason: Reason) -> str:
     if reason.kind == OVERWRITTEN:
         new = "a delete" if operation.value is None else format_value(operation.value)
         return f"{new} had replaced {value} before this operation started (line {operation.line})"
-    what = f"{value} was written only by process {operation.process}"
+    writer = f"{value} was written only by process {operation.process}"
     if reason.kind == FAILED:
-        return f"{what}, and that {operation.said} was reported as failed (line {operation.line})"
+        return f"{writer}, and that {operation.said} was reported as failed (line {operation.line})"
     assert reason.kind == LATER
-    return f"{what}, after this operation had finished (line {operation.line})"
+    return f"{writer}, after this operation had finished (line {operation.line})"
 
 
 # ---- undecided keys -------------------------------------------------------------------------------------------------
 
 
-def _undecided_lines(operations: Operations, judgement: HistoryResult, width: int) -> list[str]:
+def _undecided_lines(operations: Operations, result: HistoryResult, width: int) -> list[str]:
     lines: list[str] = []
-    others = {key: why for key, why in judgement.undecided.items() if key not in judgement.first_values}
+    others = {key: why for key, why in result.undecided.items() if key not in result.first_values}
     for key, why in list(others.items())[:_UNDECIDED_SHOWN]:
         lines += wrap_to_width(f"undecided: {key or 'the register'}: {why}", width)
     if len(others) > _UNDECIDED_SHOWN:
         lines.append(f"undecided: {len(others) - _UNDECIDED_SHOWN} more")
     if not operations.completed:
         lines.append("no operation returned ok: the history proves nothing")
-    if judgement.first_values:
-        lines += _initial_value_lines(judgement.first_values, len(operations.by_key), width)
+    if result.first_values:
+        lines += _initial_value_lines(result.first_values, len(operations.by_key), width)
     return lines
 
 
-def _initial_value_lines(found: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
+def _initial_value_lines(values_by_key: dict[str, tuple[State, ...]], keys: int, width: int) -> list[str]:
     """Describe the keys whose verdict depends on the unknown initial value, and suggest `--initial` values."""
     lines = [""]
-    for key, values in list(found.items())[:_UNDECIDED_SHOWN]:
+    for key, values in list(values_by_key.items())[:_UNDECIDED_SHOWN]:
         which = f"key {key}" if key else "the register"
         lines += wrap_to_width(
             f"the verdict for {which} depends on its unknown initial value: "
             f"linearizable if that value was {format_alternatives(values)}",
             width,
         )
-    if len(found) > _UNDECIDED_SHOWN:
-        lines.append(f"the same applies to {len(found) - _UNDECIDED_SHOWN} more keys")
+    if len(values_by_key) > _UNDECIDED_SHOWN:
+        lines.append(f"the same applies to {len(values_by_key) - _UNDECIDED_SHOWN} more keys")
     common = next(
-        (value for value in next(iter(found.values())) if all(value in values for values in found.values())), None
+        (
+            value
+            for value in next(iter(values_by_key.values()))
+            if all(value in values for values in values_by_key.values())
+        ),
+        None,
     )
     advice = "pass `--initial nil` if the store started empty (the history is then not linearizable)"
     if common is not None:
@@ -178,20 +191,20 @@ def _initial_value_lines(found: dict[str, tuple[State, ...]], keys: int, width: 
 
 
 def build_json_report(
-    operations: Operations, judgement: HistoryResult, found: list[Witness], ms: float
+    operations: Operations, result: HistoryResult, witnesses: list[Witness], ms: float
 ) -> dict[str, Any]:
     return {
-        "verdict": judgement.verdict,
+        "verdict": result.verdict,
         "model": operations.model,
         "ops": operations.count,
         "keys": len(operations.by_key),
         "ms": ms,
-        "steps": judgement.steps,
-        "violated": [finding.key for finding in judgement.findings],
-        "undecided": judgement.undecided,
-        "first_values": judgement.first_values,
+        "steps": result.steps,
+        "violated": [finding.key for finding in result.findings],
+        "undecided": result.undecided,
+        "first_values": result.first_values,
         "passed_over": operations.passed_over,
-        "witness": _witness_document(found[0]) if found else None,
+        "witness": _witness_document(witnesses[0]) if witnesses else None,
     }
 
 

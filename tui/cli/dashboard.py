@@ -98,10 +98,10 @@ async def _open_and_show(spec: LabSpec, steps: Steps, theme: str, ascii_only: bo
     loading = asyncio.get_running_loop().run_in_executor(None, importlib.import_module, "tui.app")
     session = await LiveSession.open(spec)
     ui = UiState(ascii=ascii_only).changed(LabState, recording=bool(spec.record))
-    with Splash(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as first_rows:
-        session.peek(first_rows.feed)
+    with Splash(session.initial, replace(ui, ascii=_draws_ascii(ui), tabs=load_modes().tabs)) as splash:
+        session.peek(splash.feed)
         await loading
-        code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), first_rows)
+        code = await _show(session, session.initial, ui, theme, ScriptTracker(steps, session.name), splash)
     _report_if_still_running(session)
     if spec.record:
         _print_notice(f"to replay this run: faultline replay {quote_path(spec.record)}")
@@ -128,13 +128,13 @@ async def _show(
     ui: UiState,
     theme: str,
     script: ScriptTracker | None = None,
-    first_rows: Splash | None = None,
+    splash: Splash | None = None,
 ) -> int:
     from tui.app import DashboardOptions
 
     app = build_app(session, initial, ui, theme, DashboardOptions([IncidentsMode(runs_home())]))
     script = script or ScriptTracker()
-    signalled = await run_app(app, session, script, first_rows)
+    signalled = await run_app(app, session, script, splash)
     if ui.mode != "REPLAY":
         from tui.cli.script_report import format_rows, script_rows
         from tui.cli.summary import format_exit_summary  # imported late to keep startup fast
@@ -158,7 +158,7 @@ def _draws_ascii(ui: UiState) -> bool:
 
 
 def build_app(
-    session: Session, initial: ClusterView, ui: UiState, theme: str, staging: DashboardOptions
+    session: Session, initial: ClusterView, ui: UiState, theme: str, options: DashboardOptions
 ) -> FaultlineApp:
     """Build the app from the user's configuration, which command-line options override."""
     from tui.app import FaultlineApp
@@ -168,12 +168,12 @@ def build_app(
     config = load_config({"theme": theme, "glyphs": "ascii" if ui.ascii else ""}, os.environ, config_file(), home)
     ui = replace(ui, ascii=config.of("glyphs") == "ascii", newcomer=config.newcomer, past=config.lines)
     return FaultlineApp(
-        session, initial, ui, theme=config.of("theme"), staging=staging._replace(config=config, kept=home)
+        session, initial, ui, theme=config.of("theme"), staging=options._replace(config=config, kept=home)
     )
 
 
 async def run_app(
-    app: FaultlineApp, session: Session, script: ScriptTracker | None = None, first_rows: Splash | None = None
+    app: FaultlineApp, session: Session, script: ScriptTracker | None = None, splash: Splash | None = None
 ) -> list[signal.Signals]:
     """Run the app until it exits, then close it and the session. Return the termination signals received."""
     from rich.console import Console
@@ -185,8 +185,8 @@ async def run_app(
     app.error_console = Console(
         stderr=True, markup=False, force_terminal=False, quiet=not os.environ.get(TRACEBACK_VARIABLE)
     )
-    before = app.store.ui.past
-    taken = first_rows.hand_over if first_rows is not None else None
+    saved_history = app.store.ui.past
+    taken = splash.hand_over if splash is not None else None
     # Textual only calls `driver_class`, so a partial can stand in for the class.
     app.driver_class = partial(TerminalOutputDriver, taken=taken)  # type: ignore[assignment]
     sys.setswitchinterval(SWITCH_INTERVAL_S)
@@ -200,11 +200,11 @@ async def run_app(
             await app.run_async(mouse=app.takes_mouse)
         finally:
             script_task.cancel()
-            save_history(state_home(), before, app.store.ui.past)
+            save_history(state_home(), saved_history, app.store.ui.past)
             await app.context.close()
             await session.close()
-    for complaint in app.complaints:
-        _print_notice(complaint)
+    for warning in app.complaints:
+        _print_notice(warning)
     if app.return_code:
         raise EnvironmentFailed(f"internal error: the dashboard crashed ({TRACEBACK_HINT})")
     return signalled

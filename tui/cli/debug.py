@@ -180,18 +180,18 @@ def command(
     debugger.formats["svg"] = render_svg
     if not asked and not as_json and has_screen():
         return show_debugger(debugger, source, warning)
-    return run_and_report(debugger, _require_commands(asked), what, HELP, as_json=as_json, other=warning)
+    return run_and_report(debugger, _require_commands(asked), what, HELP, as_json=as_json, divergence_warning=warning)
 
 
-def _require_commands(asked: tuple[str, ...]) -> tuple[str, ...]:
-    if not asked:
+def _require_commands(commands: tuple[str, ...]) -> tuple[str, ...]:
+    if not commands:
         raise UsageError(
             "no commands given: use --do 'to role leader' --do why, or --do - to read standard input (see --help)"
         )
-    return asked
+    return commands
 
 
-def _build_lab_spec(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec:
+def _build_lab_spec(seed: str, nodes: int, bugs: tuple[str, ...]) -> LabSpec:
     """Build the spec that `faultline live` would use, with step reporting enabled from the start."""
     from cluster.supervisor.profiles import check_spec
 
@@ -199,7 +199,7 @@ def _build_lab_spec(seed: str, nodes: int, mistakes: tuple[str, ...]) -> LabSpec
         raise UsageError(
             f"{seed!r} is not a valid seed: --live starts a new cluster and accepts only a seed from 0 to {SEED_MAX}"
         )
-    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=mistakes, turns=True)
+    spec = LabSpec(nodes=nodes, seed=int(seed) if seed else None, mistakes=bugs, turns=True)
     check_spec(spec)
     return spec
 
@@ -272,7 +272,7 @@ def _open_repro(path: str, *, rerun: bool) -> tuple[ReadOnlyDebugger[Any], str]:
     return debugger, warning
 
 
-def _reject_options(ctx: click.Context, why: str, allowed: tuple[str, ...] = ()) -> None:
+def _reject_options(ctx: click.Context, reason: str, allowed: tuple[str, ...] = ()) -> None:
     """Raise `UsageError` if the command line has run setup options other than `allowed`."""
     given = [
         next(name for name in parameter.opts if name.startswith("--"))
@@ -281,7 +281,7 @@ def _reject_options(ctx: click.Context, why: str, allowed: tuple[str, ...] = ())
         and ctx.get_parameter_source(parameter.name or "") is _FROM_COMMAND_LINE
     ]
     if given:
-        raise UsageError(f"{', '.join(given)}: {why}")
+        raise UsageError(f"{', '.join(given)}: {reason}")
 
 
 _FROM_COMMAND_LINE = click.core.ParameterSource.COMMANDLINE

@@ -26,11 +26,11 @@ T = TypeVar("T")
 
 
 def run_live_commands(
-    spec: LabSpec, for_us: Micros, asked: Sequence[str], help: str, write: WriteFile, *, as_json: bool
+    spec: LabSpec, for_us: Micros, commands: Sequence[str], help: str, write: WriteFile, *, as_json: bool
 ) -> int:
-    """Start a lab, run the commands in `asked` against it, and return the exit code."""
+    """Start a lab, run the commands in `commands` against it, and return the exit code."""
     with _run_lab_in_thread(spec, write, for_us) as debugger:
-        code = run_and_report(debugger, asked, "live", help, as_json=as_json)
+        code = run_and_report(debugger, commands, "live", help, as_json=as_json)
         if debugger.run.gap_warning:
             print_error(debugger.run.gap_warning, GOOD)
         return code
@@ -88,5 +88,5 @@ class _BlockingDebugger:
         """Heal the lab, so that the final checks run before the verdict is reported."""
         self._wait(self._debugger.heal())
 
-    def _wait(self, what: Coroutine[Any, Any, T]) -> T:
-        return asyncio.run_coroutine_threadsafe(what, self._loop).result()
+    def _wait(self, coroutine: Coroutine[Any, Any, T]) -> T:
+        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result()

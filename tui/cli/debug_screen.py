@@ -24,10 +24,10 @@ def has_screen() -> bool:
     return sys.stdin.isatty() and sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
-def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, other: str) -> int:
+def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, divergence_warning: str) -> int:
     """Show the debugger until the user quits, and return the same exit code as `--do` would.
 
-    `other` is a warning that the run differs from the recorded one, or "".
+    `divergence_warning` is a warning that the run differs from the recorded one, or "".
     """
     from cluster.sim.debugger import Debugger
     from tui.cli.dashboard import require_terminal
@@ -35,10 +35,12 @@ def show_debugger(debugger: ReadOnlyDebugger[Any], source: str, other: str) -> i
 
     require_terminal()
     asyncio.run(
-        _run_debugger_screen(DebugRun(debugger, source, other), "" if isinstance(debugger, Debugger) else "recorded")
+        _run_debugger_screen(
+            DebugRun(debugger, source, divergence_warning), "" if isinstance(debugger, Debugger) else "recorded"
+        )
     )
-    if other:
-        return print_error(other, UNKNOWN)
+    if divergence_warning:
+        return print_error(divergence_warning, UNKNOWN)
     return GOOD if debugger.run.violation is None else VIOLATION
 
 

@@ -50,38 +50,57 @@ class CommandDebugger(Protocol):
     def run(self) -> RunSummary: ...
     @property
     def step(self) -> int: ...
-    def answer(self, text: str) -> Answer: ...
-    def run_final_checks(self) -> None: ...
+    def answer(self, text: str) -> Answer:
+        """Execute one debugger command and return its output. Raise `UsageError` if the command fails."""
+
+    def run_final_checks(self) -> None:
+        """Run the checks that apply after the last command, so that `run.violation` is final."""
 
 
-def render_svg(story: RunTrace, first: int, last: int) -> Export:
+def render_svg(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as SVG. The renderer is imported on demand."""
     from tui.modes.debugger.svg_export import export_svg
 
-    return export_svg(story, first, last)
+    return export_svg(trace, first, last)
 
 
 def run_and_report(
-    debugger: CommandDebugger, asked: Sequence[str], source: str, help: str, *, as_json: bool, other: str = ""
+    debugger: CommandDebugger,
+    do_values: Sequence[str],
+    source: str,
+    help: str,
+    *,
+    as_json: bool,
+    divergence_warning: str = "",
 ) -> int:
-    """Run the commands in `asked` and return the exit code. `other` warns that the run is not the recorded one."""
-    commands: Iterable[str] = chain.from_iterable(map(expand_commands, asked))
-    several = "-" in asked and _is_pipe()
-    if not several:
-        commands = known = [*commands]
-        several = len(known) > 1
-    results, failure, code = run_commands(debugger, commands, echoes=several and not as_json, silent=as_json)
-    if "-" in asked and sys.stdin.isatty():
-        typed, failure, code = run_prompt(debugger, help, silent=as_json) if not failure else ([], failure, code)
-        results += typed
+    """Run the commands given with `--do`, print their output and return the exit code.
+
+    Args:
+        do_values: The `--do` values: commands, or "-" for standard input.
+        source: The seed or file being debugged, for the JSON report.
+        help: The text that the interactive prompt prints for `help`.
+        divergence_warning: Set if a repro replayed differently from its stored run. Unless a command fails, it is
+            printed last and the exit code is 3 (unknown).
+    """
+    commands: Iterable[str] = chain.from_iterable(map(expand_commands, do_values))
+    is_multi_command = "-" in do_values and _is_pipe()
+    if not is_multi_command:
+        commands = all_commands = [*commands]
+        is_multi_command = len(all_commands) > 1
+    results, failure, code = run_commands(debugger, commands, echoes=is_multi_command and not as_json, silent=as_json)
+    if "-" in do_values and sys.stdin.isatty():
+        prompt_results, failure, code = (
+            run_prompt(debugger, help, silent=as_json) if not failure else ([], failure, code)
+        )
+        results += prompt_results
     debugger.run_final_checks()
     run = debugger.run
-    found = run.violation
+    violation = run.violation
     if as_json:
         violations = (
             []
-            if found is None
-            else [{"monitor": found.light, "evidence": found.evidence, "at_step": run.violation_step}]
+            if violation is None
+            else [{"monitor": violation.light, "evidence": violation.evidence, "at_step": run.violation_step}]
         )
         print(
             json.dumps(
@@ -91,16 +110,20 @@ def run_and_report(
         )
     if failure:
         return print_error(failure, code)
-    if other:
-        return print_error(other, UNKNOWN)
-    return GOOD if found is None else VIOLATION
+    if divergence_warning:
+        return print_error(divergence_warning, UNKNOWN)
+    return GOOD if violation is None else VIOLATION
 
 
+# (JSON result of each command, error message or "", exit code)
 CommandResults = tuple[list[dict[str, object]], str, int]
 
 
 def run_commands(debugger: CommandDebugger, lines: Iterable[str], *, echoes: bool, silent: bool) -> CommandResults:
-    """Run commands until one fails. Return their JSON results, the error message (or "") and the exit code."""
+    """Run commands until one fails. Return their JSON results, the error message (or "") and the exit code.
+
+    With `echoes`, each command is printed before its output. With `silent`, nothing is printed.
+    """
     results: list[dict[str, object]] = []
     for line in lines:
         try:
@@ -111,9 +134,9 @@ def run_commands(debugger: CommandDebugger, lines: Iterable[str], *, echoes: boo
             return results, f"{line}: {message}", _exit_code(error)
         results.append({"line": line, "ok": True, **_as_data(answer)})
         if not silent:
-            output = [with_launcher_name(one) for one in answer.text]
+            output = [with_launcher_name(output_line) for output_line in answer.text]
             if not line.startswith("export"):  # exported data must not be wrapped
-                output = [_fit_to_terminal(one) for one in output]
+                output = [_fit_to_terminal(output_line) for output_line in output]
             print("\n".join([*([f"> {line}"] if echoes else []), *output]), flush=True)
     return results, "", GOOD
 
@@ -154,15 +177,16 @@ def _prompt() -> str:
 
 
 def _as_data(answer: Answer) -> dict[str, object]:
+    """Convert a command's output to a JSON object, with its lines joined in `text`."""
     data = msgspec.to_builtins(answer)
     assert isinstance(data, dict), "an answer is a record"
     return {**data, "text": "\n".join(answer.text)}
 
 
-def expand_commands(asked: str) -> Iterable[str]:
+def expand_commands(do_value: str) -> Iterable[str]:
     """Expand one `--do` value into commands. "-" reads standard input, unless that is a terminal."""
-    if asked != "-":
-        return [asked]
+    if do_value != "-":
+        return [do_value]
     if sys.stdin.isatty():
         return []
     return _stream_commands() if _is_pipe() else _parse_commands(read_text("-", SCRIPT_BYTES_MAX))
@@ -193,10 +217,10 @@ def _stream_commands() -> Iterator[str]:
             decode_text(decompress(first + stdin.read(SCRIPT_BYTES_MAX), "standard input", SCRIPT_BYTES_MAX))
         )
         return
-    known = 0
+    bytes_read = 0
     for number, line in enumerate(chain([first], iter(partial(stdin.readline, SCRIPT_BYTES_MAX), b"")), 1):
-        known += len(line)
-        if known > SCRIPT_BYTES_MAX:
+        bytes_read += len(line)
+        if bytes_read > SCRIPT_BYTES_MAX:
             raise too_large("standard input", SCRIPT_BYTES_MAX)
         try:
             yield from _parse_commands(decode_text(line))

@@ -40,11 +40,15 @@ def _parse_incidents(ctx: click.Context, param: click.Parameter, text: str) -> t
     """Parse `--only`, a list of incident names or numbers, into slugs in the given order."""
     from scenarios.seed_rows import rows
 
-    named = {f"{row.n:02}": row.slug for row in rows()}
-    words = [word.strip() for word in text.split(",") if word.strip()]
-    if text and not words:
+    slug_by_number = {f"{row.n:02}": row.slug for row in rows()}
+    names = [name.strip() for name in text.split(",") if name.strip()]
+    if text and not names:
         raise UsageError("--only: expected a comma-separated list of incidents")
-    return tuple(dict.fromkeys(named.get(word.zfill(2)) or corrected_spelling(word, named.values()) for word in words))
+    return tuple(
+        dict.fromkeys(
+            slug_by_number.get(name.zfill(2)) or corrected_spelling(name, slug_by_number.values()) for name in names
+        )
+    )
 
 
 @click.command("demo")
@@ -128,13 +132,13 @@ def _print_playlist(slugs: Iterable[str], each_s: int, runs: Path) -> None:
     slugs = tuple(slugs)
     missing = 0
     for place, (slug, headline) in enumerate(zip(slugs, _headlines(slugs), strict=True)):
-        kept = last_good_pair(runs, slug)
+        recorded_pair = last_good_pair(runs, slug)
         last = last_runs(runs, slug)
-        verdicts = ", ".join(f"{variant_name(side)} {one.verdict}" for side, one in last.items())
-        status = recording_label(str(kept[0])) if kept is not None else verdicts or "not run yet"
+        verdicts = ", ".join(f"{variant_name(side)} {outcome.verdict}" for side, outcome in last.items())
+        status = recording_label(str(recorded_pair[0])) if recorded_pair is not None else verdicts or "not run yet"
         minutes, seconds = divmod(place * each_s, 60)
         print(f"{minutes:3}:{seconds:02}  {slug:<22} {status}\n        {headline}")
-        missing += kept is None
+        missing += recorded_pair is None
     if missing:
         print(f"Incidents not recorded: {missing} of {len(slugs)}. Use --rehearse to record them before the demo.")
 
@@ -149,9 +153,9 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
         try:
             for slug in slugs:
                 progress(f"{slug} …")
-                found = await rehearsal.rehearse(slug)
-                print(format_rehearsal(found, runs), flush=True)
-                if not found.good:
+                result = await rehearsal.rehearse(slug)
+                print(format_rehearsal(result, runs), flush=True)
+                if not result.good:
                     failing.append(slug)
         finally:
             await rehearsal.close()
@@ -167,8 +171,8 @@ def _rehearse(slugs: Iterable[str], runs: Path) -> int:
 
 def _headlines(slugs: Iterable[str]) -> tuple[str, ...]:
     """Return each incident's headline. An incident that cannot be loaded raises here, before the demo starts."""
-    cards = [_card(slug) for slug in slugs]
-    return tuple(card.demo.headline if card.demo is not None else card.seed.task for card in cards)
+    specs = [_card(slug) for slug in slugs]
+    return tuple(spec.demo.headline if spec.demo is not None else spec.seed.task for spec in specs)
 
 
 def _require_recorded_pairs(slugs: Iterable[str], runs: Path) -> None:

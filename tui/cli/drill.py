@@ -32,11 +32,12 @@ if TYPE_CHECKING:
     from tui.modes.drill.run import DrillOptions, DrillRun
     from tui.state import UiState
 
+# The role in which a user joins a drill.
 Seat = Literal["trainee", "instructor", "observer"]
 _STDIN_DESCRIPTOR = 0
 
-_LEVELS = "Difficulty. Level 1 allows more time and lists fewer root causes."
-_SEATS = (
+_LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer root causes."
+_JOIN_HELP = (
     "Join a drill that is running in another terminal. With `--join instructor SLUG`, wait for a trainee, who will not "
     "see the incident's name. Without a role, join a waiting instructor, or resume a drill within ten minutes of a "
     "disconnect."
@@ -66,13 +67,13 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
 )
-@click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVELS)
+@click.option("--level", type=click.IntRange(1, 3), default=DEFAULT_LEVEL, show_default=True, help=_LEVEL_HELP)
 @click.option(
     "--batches", type=click.IntRange(1, 100), help="Maximum number of batches.  [default: 16, 24 or 30, by level]"
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option(
-    "--join", "--seat", "seat", type=click.Choice(get_args(Seat)), is_flag=False, flag_value="trainee", help=_SEATS
+    "--join", "--seat", "seat", type=click.Choice(get_args(Seat)), is_flag=False, flag_value="trainee", help=_JOIN_HELP
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
@@ -103,9 +104,9 @@ def command(
     from scenarios.run.runner import choose_seed
     from tui.modes.drill.run import DrillOptions
 
-    blind = not slug
+    blind = not slug  # the trainee does not see the incident's name until the debrief
     resumed = None
-    by_hand = not script and not as_json and sys.stdin.isatty()
+    interactive = not script and not as_json and sys.stdin.isatty()
     if seat is not None:
         from tui.cli.drill_join import find_drill_for_trainee, invite_trainee, join_drill
 
@@ -117,41 +118,42 @@ def command(
             raise UsageError(f"--script cannot be combined with --join {seat}: only a trainee can run a script")
         if seat != "trainee":
             return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(seat, seed)
-        chosen = find_drill_for_trainee(seed, by_hand=by_hand)
+        chosen = find_drill_for_trainee(seed, by_hand=interactive)
         if isinstance(chosen, ClaimedCheckpoint):
-            before = chosen.log.plan
+            resumed_plan = chosen.log.plan
             resumed = chosen
-            slug = before.slug
+            slug = resumed_plan.slug
             scale = chosen.rest.scale
             blind = chosen.blind
-            seed = before.seed
-            level = before.level
-            batches = len(before.batches)
+            seed = resumed_plan.seed
+            level = resumed_plan.level
+            batches = len(resumed_plan.batches)
         else:
             seed = chosen.seed
             level = chosen.level
             batches = chosen.batches
-    asked_seed = seed
+    requested_seed = seed
     seed = choose_seed(seed)
-    card = choose_incident(slug, family, asked_seed, seed, anything=anything, lab=lab)
-    kept = runs_dir(runs)
-    plan = resumed.log.plan if resumed is not None else plan_drill(card, seed, level, batches or 0)
-    actions = _read_actions(script, card, plan) if script else ()
+    spec = choose_incident(slug, family, requested_seed, seed, anything=anything, lab=lab)
+    runs_path = runs_dir(runs)
+    plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
+    actions = _read_actions(script, spec, plan) if script else ()
     urls: dict[str, tuple[str, ...]] = {}
     if slug:
-        urls, scale = probe_backends(backends, card, map(card.variant_settings, ("broken", "canonical")), scale)
+        urls, scale = probe_backends(backends, spec, map(spec.variant_settings, ("broken", "canonical")), scale)
     elif backends:
         raise UsageError("--backend requires an incident: give its SLUG")
-    scale = scale or (1.0 if lab else float(measure_scale(card.scenario.core_share)))  # lab drills are not scaled
+    scale = scale or (1.0 if lab else float(measure_scale(spec.scenario.core_share)))  # lab drills are not scaled
     options = DrillOptions(
-        card, level, batches or 0, seed, scale, urls, kept, drills_home(), effects_home(), blind, resumed
+        spec, level, batches or 0, seed, scale, urls, runs_path, drills_home(), effects_home(), blind, resumed
     )
-    if by_hand and not lines and _has_screen():
+    if interactive and not lines and _has_screen():
         return _drill_on_screen(options)
-    return _drill_in_lines(options, plan, actions, by_hand=by_hand, as_json=as_json)
+    return _drill_in_lines(options, plan, actions, by_hand=interactive, as_json=as_json)
 
 
-def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
+def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
+    """Read and parse a drill script. Raise `UsageError` if it is invalid or too large."""
     from cluster.commands.script import SCRIPT_LINES_MAX
     from scenarios.drill.actions import parse_drill_script
 
@@ -163,7 +165,7 @@ def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAct
             raise UsageError(
                 f"{name}:{number}: the line is longer than the limit of {DRILL_LINE_CHARS_MAX:,} characters"
             )
-    actions = parse_drill_script(text, name, card, plan.choices)
+    actions = parse_drill_script(text, name, spec, plan.choices)
     if not actions:
         progress(f"warning: {name}: the drill script has no commands, so the drill runs without any action")
     return actions
@@ -172,18 +174,22 @@ def _read_actions(script: str, card: IncidentSpec, plan: Plan) -> tuple[DrillAct
 def _drill_in_lines(
     options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, by_hand: bool, as_json: bool
 ) -> int:
+    """Run the drill without the full-screen console, save it, print the report and return the exit code.
+
+    `actions` come from a script. With `by_hand`, the trainee types commands at a text prompt.
+    """
     from scenarios.drill.checkpoints import checkpointing
     from scenarios.drill.factory import create_session
     from scenarios.drill.history import score_and_save
     from tui.cli.drill_report import build_drill_json, format_drill_report
 
-    card = options.card
-    before = options.taken_up
+    spec = options.card
+    checkpoint = options.taken_up
     began_s = time.monotonic()
-    title = "drill" if options.blind else card.slug
+    title = "drill" if options.blind else spec.slug
     progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
-    shift = create_session(
-        card,
+    session = create_session(
+        spec,
         plan,
         actions,
         options.runs,
@@ -191,15 +197,15 @@ def _drill_in_lines(
         options.backends,
         lambda text: _print_event(time.monotonic() - began_s, text),
     )
-    shift.required_scale = partial(measure_uncapped_scale, card.scenario.core_share)
-    shift.interactive = by_hand
-    if before is not None:
-        shift.resume(before)
-        began_s -= before.log.lasted_s
-    with checkpointing(options.kept, shift, card, blind=options.blind, before=before):
-        log = asyncio.run(_run_in_text_mode(shift, card, plan, by_hand=by_hand))
-    drill = score_and_save(log, card, options.kept, blind=options.blind)
-    print_result(build_drill_json(drill), lambda: format_drill_report(card, drill), as_json=as_json)
+    session.required_scale = partial(measure_uncapped_scale, spec.scenario.core_share)
+    session.interactive = by_hand
+    if checkpoint is not None:
+        session.resume(checkpoint)
+        began_s -= checkpoint.log.lasted_s
+    with checkpointing(options.kept, session, spec, blind=options.blind, before=checkpoint):
+        log = asyncio.run(_run_in_text_mode(session, spec, plan, by_hand=by_hand))
+    drill = score_and_save(log, spec, options.kept, blind=options.blind)
+    print_result(build_drill_json(drill), lambda: format_drill_report(spec, drill), as_json=as_json)
     return _exit_code(drill)
 
 
@@ -262,7 +268,7 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
         await drill.close(rests=lost)
 
 
-async def _run_in_text_mode(shift: DrillSession, card: IncidentSpec, plan: Plan, *, by_hand: bool) -> DrillLog:
+async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Plan, *, by_hand: bool) -> DrillLog:
     """Run the drill in text mode and return its log. With `by_hand`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.attach import serve_drill
@@ -279,48 +285,48 @@ async def _run_in_text_mode(shift: DrillSession, card: IncidentSpec, plan: Plan,
             os.kill(os.getpid(), signal.SIGTERM if _terminal_is_gone() else signal.SIGINT)
             return
         try:
-            answer = _execute_command(line, shift, card, plan)
+            output = _execute_command(line, session, spec, plan)
         except FaultlineError as error:
-            answer = [f"  {error}"]
-        for text in answer:
+            output = [f"  {error}"]
+        for text in output:
             print(wrap_labelled(text), flush=True)
 
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
     if by_hand:
-        shift.interactive = True
-        print(wrap_labelled(f"Service objective: {card.seed.task}."))
+        session.interactive = True
+        print(wrap_labelled(f"Service objective: {spec.seed.task}."))
         print("You are on call. Study the baseline until you are paged.")
         print("\n".join(map(wrap_labelled, HELP.splitlines())), flush=True)
-        if shift.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
-            for alert in shift.alerts[-1:]:
+        if session.batches:  # resumed drill: repeat the last page, which was printed to the lost terminal
+            for alert in session.alerts[-1:]:
                 _print_event(alert.at_s, f"PAGE  {alert.name}: {alert.says}")
-            print(f"  {shift.progress}", flush=True)
+            print(f"  {session.progress}", flush=True)
         watcher.start()
     try:
-        async with serve_drill(shift, card, plan) as seats:
-            log = await shift.run()
-            seats.end(f"drill finished; root cause: {plan.right}")
+        async with serve_drill(session, spec, plan) as server:
+            log = await session.run()
+            server.end(f"drill finished; root cause: {plan.right}")
             return log
     finally:
         if by_hand:
             watcher.stop()
 
 
-def _execute_command(line: str, shift: DrillSession, card: IncidentSpec, plan: Plan) -> list[str]:
+def _execute_command(line: str, session: DrillSession, spec: IncidentSpec, plan: Plan) -> list[str]:
     """Execute a line typed at the text prompt and return its output. Raise `FaultlineError` if it is rejected."""
     from scenarios.drill.actions import parse_action
     from scenarios.drill.queries import run_query, split_command
 
     if not line.strip():
-        return [f"  {shift.status}"]
+        return [f"  {session.status}"]
     output = run_query(
-        line, card, plan, shift.settings, shift.observations[-1] if shift.observations else None, shift.changes
+        line, spec, plan, session.settings, session.observations[-1] if session.observations else None, session.changes
     )
     if output is not None:
-        return [f"  {shift.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
-    action = parse_action(line, card, plan.choices)
-    result = shift.perform(action)
-    if action.verb == "over" and not any(done.deed.verb == "note" for done in shift.actions):
+        return [f"  {session.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
+    action = parse_action(line, spec, plan.choices)
+    result = session.perform(action)
+    if action.verb == "over" and not any(done.deed.verb == "note" for done in session.actions):
         return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
     return [f"  {result}"] if action.verb == "status" else []
 

@@ -17,10 +17,13 @@ if TYPE_CHECKING:
 DEFAULT_LEVEL = 2
 
 
-def choose_incident(slug: str, family: str, seed: int | None, drawn: int, *, anything: bool, lab: bool) -> IncidentSpec:
+def choose_incident(
+    slug: str, family: str, seed: int | None, effective_seed: int, *, anything: bool, lab: bool
+) -> IncidentSpec:
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
-    `seed` is the `--seed` option. `drawn` is the effective seed, which is random if `seed` is None.
+    `seed` is the `--seed` option, and `effective_seed` is random if `seed` is None. `anything` is `--random`, which
+    ignores the practice history.
     """
     from scenarios.catalog import load_specs
     from scenarios.drill.factory import load_drill_spec
@@ -31,7 +34,7 @@ def choose_incident(slug: str, family: str, seed: int | None, drawn: int, *, any
     if sum(map(bool, (slug, family or anything, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if slug or lab:
-        return load_drill_spec(LAB if lab else slug, drawn)
+        return load_drill_spec(LAB if lab else slug, effective_seed)
     candidates = filter_by_family(load_specs(), family) if family else load_specs()
     history = [] if anything or seed is not None else load_all(drills_home())[0]
-    return pick_incident(candidates, drawn, history, time.time())
+    return pick_incident(candidates, effective_seed, history, time.time())

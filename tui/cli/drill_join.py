@@ -61,29 +61,32 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     load(slug)
     seed = seed_for(slug, load_specs(), first_seed)
     options = f" --level {level}" * (level != DEFAULT_LEVEL) + f" --batches {batches}" * bool(batches)
-    there = f"On another machine:\n  faultline drill --seed {seed}{options}"
-    here = (
+    remote_hint = f"On another machine:\n  faultline drill --seed {seed}{options}"
+    local_hint = (
         "Waiting for a trainee, who will not see the incident's name.\nIn another terminal:\n  faultline drill --join"
     )
-    print(with_launcher_name(f"{here}\n{there}"), flush=True)
+    print(with_launcher_name(f"{local_hint}\n{remote_hint}"), flush=True)
     earlier = {*list_running_drills()}
     try:
         with publish_invitation(Invitation(seed, level, batches)):
             while not (
-                begun := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
+                started := [drill for drill in list_running_drills() if drill.seed == seed and drill not in earlier]
             ):
                 time.sleep(POLL_INTERVAL_S)
     except OSError as error:
         raise EnvironmentFailed(f"cannot open a socket to wait for a trainee: {error.strerror}") from None
-    return asyncio.run(_follow_drill(begun[0], "instructor"))
+    return asyncio.run(_follow_drill(started[0], "instructor"))
 
 
 def find_drill_for_trainee(seed: int | None, *, by_hand: bool) -> Invitation | ClaimedCheckpoint:
-    """Return a waiting instructor's invitation, or else a disconnected drill to resume. Raise `UsageError`."""
-    if waiting := [one for one in list_invitations() if seed in (None, one.seed)]:
+    """Return a waiting instructor's invitation, or else a disconnected drill to resume.
+
+    Only an interactive trainee (`by_hand`) can resume a drill. Raise `UsageError` if there is nothing to join.
+    """
+    if waiting := [invitation for invitation in list_invitations() if seed in (None, invitation.seed)]:
         return waiting[-1]
-    if by_hand and (before := claim_checkpoint(drills_home(), seed)) is not None:
-        return before
+    if by_hand and (checkpoint := claim_checkpoint(drills_home(), seed)) is not None:
+        return checkpoint
     if drills := list_running_drills():
         raise UsageError(f"a trainee is already on call ({_describe_drills(drills)}); use --join observer to watch")
     if by_hand and (lost := find_expired(drills_home(), seed)) is not None:
@@ -97,20 +100,20 @@ def find_drill_for_trainee(seed: int | None, *, by_hand: bool) -> Invitation | C
 
 async def _follow_drill(drill: RunningDrill, role: Role) -> int:
     """Follow a drill to its end, rejoining if the trainee disconnects and resumes."""
-    at: RunningDrill | None = drill
-    while at is not None:
-        at = await _wait_for_resume(at) if await _attend(at, role) else None
+    current: RunningDrill | None = drill
+    while current is not None:
+        current = await _wait_for_resume(current) if await _attend(current, role) else None
     return GOOD
 
 
 async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
     """Wait for a drill to be resumed in another process and return it. Return None if it ended or expired."""
-    told = False
+    announced = False
     while (state := drill_state(drills_home(), lost.seed)) != "over":
-        if found := [drill for drill in list_running_drills() if drill.seed == lost.seed and drill.pid != lost.pid]:
-            return found[-1]
-        if state == "rests" and not told:
-            told = True
+        if resumed := [drill for drill in list_running_drills() if drill.seed == lost.seed and drill.pid != lost.pid]:
+            return resumed[-1]
+        if state == "rests" and not announced:  # disconnected, but still resumable
+            announced = True
             print(
                 with_launcher_name(
                     "The trainee disconnected and can resume with `faultline drill --join`. Press ctrl+c to leave."
@@ -118,7 +121,7 @@ async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
                 flush=True,
             )
         await asyncio.sleep(POLL_INTERVAL_S)
-    if told:
+    if announced:
         print(f"The drill was not resumed within {RESUMABLE_S / 60:.0f} minutes and has ended.", flush=True)
     return None
 
@@ -126,32 +129,32 @@ async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
 async def _attend(drill: RunningDrill, role: Role) -> bool:
     """Print a drill's events and forward input to it. Return True if the drill closed, False if the user left."""
     try:
-        visited = await attach_to_drill(drill, role)
+        client = await attach_to_drill(drill, role)
     except OSError:
         raise UsageError("the drill has just ended") from None
-    lines = _forward_input(visited, sys.stdin.fileno())
+    lines = _forward_input(client, sys.stdin.fileno())
     try:
-        while (told := await visited.messages.get()) is not None:
-            print(wrap_labelled(mask_controls(f"{told.at_s:6.1f} s  {told.text}")), flush=True)
+        while (message := await client.messages.get()) is not None:
+            print(wrap_labelled(mask_controls(f"{message.at_s:6.1f} s  {message.text}")), flush=True)
     finally:
         lines.stop()
-    return not visited.left
+    return not client.left
 
 
-def _forward_input(visited: DrillClient, source: int) -> InputLines:
+def _forward_input(client: DrillClient, source: int) -> InputLines:
     """Start sending input lines to the drill. EOF leaves the drill only if the input is a terminal."""
 
     def on_line(line: str) -> None:
         text = mask_controls(line).strip()
         if text.lower() in ("leave", "quit", "q"):
-            visited.leave()
-        elif text and not visited.left:
-            visited.send_command(text)
+            client.leave()
+        elif text and not client.left:
+            client.send_command(text)
 
     def on_eof() -> None:
         if os.isatty(source):
-            visited.leave()
+            client.leave()
 
-    lines = InputLines(source, on_line, on_eof, visited.leave)
+    lines = InputLines(source, on_line, on_eof, client.leave)
     lines.start()
     return lines

@@ -29,34 +29,34 @@ from tui.cli.wrapping import wrap_labelled
 from tui.widgets.drawing.spans import listed
 
 
-def format_drill_report(card: IncidentSpec, drill: SavedDrill) -> str:
+def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
     """Format the debrief: score, impact, diagnosis, changes, response times and lesson."""
     log = drill.log
     score = drill.score
     times = score.times
-    name = card.slug if drill.ended else f"{card.slug} (interrupted)"
+    name = spec.slug if drill.ended else f"{spec.slug} (interrupted)"
     lines = [
         f"{name}: {score.total} of 100" if not score.unscored else f"{name}: not scored: {score.unscored}",
         f"  points     {format_points(score)}",
         f"  batches    {' '.join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches)}",
-        f"  impact     {describe_impact(log, score, card.drill)}",
+        f"  impact     {describe_impact(log, score, spec.drill)}",
         f"  evidence   {describe_evidence(log)}",
         f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.right else ''}",
     ]
     if not score.right:
-        reason = why_not(card, score.diagnosis_id)
+        reason = why_not(spec, score.diagnosis_id)
         lines += [f"  ruled out  {reason}"] if reason else []
         lines.append(f"  cause      {log.plan.right}")
     lines += _change_and_fix_lines(log)
     lines.append(
         f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}"
     )
-    lesson = " ".join(card.drill.lesson.split())
+    lesson = " ".join(spec.drill.lesson.split())
     return "\n".join(
         [
             *(wrap_labelled(line) for line in lines),
             "",
-            wrap_labelled(describe_key_signal(card)),
+            wrap_labelled(describe_key_signal(spec)),
             "",
             wrap_labelled(lesson),
         ]
@@ -65,9 +65,9 @@ def format_drill_report(card: IncidentSpec, drill: SavedDrill) -> str:
 
 def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
     measured = _measured(log.plan.slug)
-    for one, impact, why in _changes(log, measured):
-        alone = f" ({impact.text}{f': {why}' if why else ''})" if impact else ""
-        yield f"  changed    {listed(one.settings)}: {one.description}{alone}"
+    for change, impact, why in _changes(log, measured):
+        isolated_impact = f" ({impact.text}{f': {why}' if why else ''})" if impact else ""
+        yield f"  changed    {listed(change.settings)}: {change.description}{isolated_impact}"
     if measured is not None and measured.cure:
         yield f"  fix        {listed(measured.cure)} (minimal fix)"
 
@@ -76,8 +76,8 @@ def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
     measured = _measured(drill.log.plan.slug)
     changed = [
-        {**one._asdict(), "does": impact.json_value if impact else "", "why": why}
-        for one, impact, why in _changes(drill.log, measured)
+        {**change._asdict(), "does": impact.json_value if impact else "", "why": why}
+        for change, impact, why in _changes(drill.log, measured)
     ]
     return {**asdict(drill), "changed": changed, "cure": measured.cure if measured is not None else ()}
 
@@ -95,15 +95,15 @@ def _warn_once(text: str) -> None:
 def _changes(log: DrillLog, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
     """Pair each change with the impact measured for it in isolation and an explanation, where those are known."""
     impacts = (
-        {one.settings: (measured.classify(one), measured.describe_served(one)) for one in measured.alone}
+        {change.settings: (measured.classify(change), measured.describe_served(change)) for change in measured.alone}
         if measured is not None
         else {}
     )
-    return [(one, *impacts.get(one.settings, (None, ""))) for one in measure_effects(log)]
+    return [(change, *impacts.get(change.settings, (None, ""))) for change in measure_effects(log)]
 
 
-def _batch_glyph(strained: bool, clean: bool) -> str:
-    if strained:
+def _batch_glyph(invalid: bool, clean: bool) -> str:
+    if invalid:
         return "?"
     return "✓" if clean else "✖"
 

@@ -46,20 +46,20 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
         raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
-    found = _read_drills(files)
+    drills = _read_drills(files)
     if wanted:
-        if not found:
+        if not drills:
             raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
-        newest = max(found.values(), key=lambda drill: drill.at_s)
+        newest = max(drills.values(), key=lambda drill: drill.at_s)
         print(render_postmortem(newest, load_drill_spec(newest.log.plan.slug, newest.log.plan.seed)), end="")
     elif again:
-        _rescore(found, as_json=as_json)
+        _rescore(drills, as_json=as_json)
     elif files:
-        print_result({"drills": [*found.values()]}, lambda: _comparison_tables(found), as_json=as_json)
+        print_result({"drills": [*drills.values()]}, lambda: _comparison_tables(drills), as_json=as_json)
     elif due:
-        _print_due([*found.values()], as_json=as_json)
+        _print_due([*drills.values()], as_json=as_json)
     else:
-        _print_history([*found.values()], as_json=as_json)
+        _print_history([*drills.values()], as_json=as_json)
     return GOOD
 
 
@@ -68,9 +68,9 @@ def _read_drills(files: Sequence[str]) -> dict[str, SavedDrill]:
     from scenarios.drill.history import load_all, read
 
     if not files:
-        own, wrong = load_all(drills_home())
-        for why in wrong:
-            print_error(why, USAGE)
+        own, errors = load_all(drills_home())
+        for error in errors:
+            print_error(error, USAGE)
         return {str(number): drill for number, drill in enumerate(own)}
     paths = [
         path for name in files for path in (sorted(Path(name).glob("*.json")) if Path(name).is_dir() else [Path(name)])
@@ -88,11 +88,11 @@ def _rescore(drills: dict[str, SavedDrill], *, as_json: bool) -> None:
     from scenarios.drill.scoring import score_drill
     from tui.cli.drill_report import format_drill_report
 
-    cards = {name: load_drill_spec(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
-    found = {name: replace(drill, score=score_drill(drill.log, cards[name].drill)) for name, drill in drills.items()}
+    specs = {name: load_drill_spec(drill.log.plan.slug, drill.log.plan.seed) for name, drill in drills.items()}
+    rescored = {name: replace(drill, score=score_drill(drill.log, specs[name].drill)) for name, drill in drills.items()}
     print_result(
-        {"drills": [*found.values()]},
-        lambda: "\n\n".join(format_drill_report(cards[name], drill) for name, drill in found.items()),
+        {"drills": [*rescored.values()]},
+        lambda: "\n\n".join(format_drill_report(specs[name], drill) for name, drill in rescored.items()),
         as_json=as_json,
     )
 
@@ -129,10 +129,12 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
 
     now_s = time.time()
     when = all_due_s(drills)
-    found = due_now(load_specs(), drills, now_s)
-    due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in found}
-    document = {"drills": found, "due": due}
-    print_result(document, lambda: _table_of_drills(found, due) if found else _nothing_due_text(when), as_json=as_json)
+    due_drills = due_now(load_specs(), drills, now_s)
+    due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in due_drills}
+    document = {"drills": due_drills, "due": due}
+    print_result(
+        document, lambda: _table_of_drills(due_drills, due) if due_drills else _nothing_due_text(when), as_json=as_json
+    )
 
 
 def _nothing_due_text(when: dict[str, float]) -> str:
@@ -216,22 +218,22 @@ def _comparison_tables(drills: dict[str, SavedDrill]) -> str:
     for name, drill in drills.items():
         plan = drill.log.plan
         groups.setdefault((plan.slug, plan.seed, plan.level), {})[name] = drill
-    return "\n\n".join("\n".join(_comparison_rows(of, group)) for of, group in groups.items())
+    return "\n\n".join("\n".join(_comparison_rows(group_key, group)) for group_key, group in groups.items())
 
 
-def _comparison_rows(of: tuple[str, int, int], drills: dict[str, SavedDrill]) -> Iterable[str]:
+def _comparison_rows(group_key: tuple[str, int, int], drills: dict[str, SavedDrill]) -> Iterable[str]:
     from scenarios.drill.scoring import MAX_POINTS, PART_NAMES
 
     names = 2 + max(map(len, drills))
-    yield mask_controls("{}, seed {}, level {}".format(*of))
+    yield mask_controls("{}, seed {}, level {}".format(*group_key))
     headings = "  ".join(f"{PART_NAMES[part]:>9}" for part in MAX_POINTS)
     yield f"  {'':<{names}}{'score':>5}  {headings}  {'hints':>5}  {'time to ack':>11}  recovered"
     for name, drill in drills.items():
         score = drill.score
-        taken = f"{score.times.take:g} s" if score.times.take is not None else "never"
+        ack_time = f"{score.times.take:g} s" if score.times.take is not None else "never"
         parts = "  ".join(f"{score.parts[part]:>9g}" for part in MAX_POINTS)
         yield (
             f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  "
-            f"{score.hints:>5}  {taken:>11}  {_recovered(drill)}"
+            f"{score.hints:>5}  {ack_time:>11}  {_recovered(drill)}"
         )
     yield from _footnote(drills.values())

@@ -32,9 +32,9 @@ from tui.cli.script_player import Steps, run_script
 from tui.cli.summary import describe_unexpected_exit, format_report, format_spoken_report
 
 READY_DEADLINE_S = 20.0
-COUNT_DEADLINE_S = 15.0
+COUNT_DEADLINE_S = 15.0  # for the final check of acknowledged writes
 CLOSE_DEADLINE_S = 10.0
-THAWED_DEADLINE_S = 2.0
+RESUME_DEADLINE_S = 2.0
 # Commands that need a leader time out after 4 s, and a script's last line may run at the very end.
 ANSWERED_DEADLINE_S = 5.0
 EXITS_SHOWN_MAX = 20  # on standard error
@@ -58,12 +58,12 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
         print(json.dumps(document, ensure_ascii=False))
     else:
         print(format_spoken_report(document) if lines else format_report(document))
-    for lost in reporter.unwritten:
-        print_error(lost, GOOD)  # a failed write does not change the verdict
+    for write_error in reporter.unwritten:
+        print_error(write_error, GOOD)  # a failed write does not change the verdict
     if failure:
         raise EnvironmentFailed(failure)
-    for found in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
-        print_error(describe_unexpected_exit(found), GOOD)
+    for exit_report in document["unexpected_exits"][:EXITS_SHOWN_MAX]:
+        print_error(describe_unexpected_exit(exit_report), GOOD)
     if (more := document["totals"]["unexpected_exits"] - EXITS_SHOWN_MAX) > 0:
         print_error(f"and {more} more unexpected exits", GOOD)
     if interrupted:
@@ -81,11 +81,11 @@ async def _run(spec: LabSpec, steps: Steps, for_us: Micros, lines: bool) -> tupl
     run = _HeadlessRun(session, steps, Announcer() if lines else None)
     async with asyncio.TaskGroup() as tasks:
         receiver = tasks.create_task(run.receive_events())
-        act = tasks.create_task(run.run_scenario(for_us))
+        scenario = tasks.create_task(run.run_scenario(for_us))
         stopper = tasks.create_task(interrupt.wait())
-        await asyncio.wait({act, stopper, receiver}, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait({scenario, stopper, receiver}, return_when=asyncio.FIRST_COMPLETED)
         stopper.cancel()
-        act.cancel()
+        scenario.cancel()
         if receiver.done() and not interrupt.is_set():
             run.failed = run.lost or f"the lab ended early: {run.reporter.view.closed}"
         await session.close()
@@ -111,7 +111,7 @@ class _HeadlessRun:
         self._announcer = announcer
         self.lab = session.run_dir.name
         self.reporter = Reporter(session.initial, ScriptTracker(steps, session.name))
-        self.failed = ""
+        self.failed = ""  # why the cluster did not start or the lab ended early
         self.lost = ""  # the error if the supervisor connection was lost before the lab closed
         self._first_down: NodeId = ""
         self._batch_received = asyncio.Event()
@@ -156,9 +156,9 @@ class _HeadlessRun:
             "a lab process failed; see the unexpected exits in the report" if self.reporter.has_failed_process else ""
         )
 
-    async def _wait_until(self, met: Callable[[], object], deadline_s: float) -> None:
+    async def _wait_until(self, condition: Callable[[], object], deadline_s: float) -> None:
         async with asyncio.timeout(deadline_s):
-            while not met():
+            while not condition():
                 self._batch_received.clear()
                 await self._batch_received.wait()
 
@@ -204,7 +204,7 @@ class _HeadlessRun:
         if self.reporter.view.frozen:
             print_error("the lab was frozen at the end of the run; resuming it for the final checks", GOOD)
             await self._session.submit("thaw")
-            await self._wait_until(lambda: not self.reporter.view.frozen, THAWED_DEADLINE_S)
+            await self._wait_until(lambda: not self.reporter.view.frozen, RESUME_DEADLINE_S)
 
     async def _heal_and_audit(self) -> None:
         """Heal all faults and wait for the final check of acknowledged writes."""
@@ -219,6 +219,6 @@ class _HeadlessRun:
     def _audited_since(self, before: ClusterView) -> bool:
         """Return whether the check of acknowledged writes has finished, or proved impossible, since `before`."""
         now = self.reporter.view
-        light = self.reporter.view.lights.get("acked")
-        impossible = light is not None and light.state == "unknown" and light is not before.lights.get("acked")
+        check = self.reporter.view.lights.get("acked")
+        impossible = check is not None and check.state == "unknown" and check is not before.lights.get("acked")
         return impossible or now.acked is not before.acked

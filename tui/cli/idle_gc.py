@@ -17,19 +17,19 @@ DUE_AFTER = 10
 OVERDUE_AFTER = 100
 
 
-def collect_when_idle(timers: Timers, shown: Callable[[], object]) -> None:
+def collect_when_idle(timers: Timers, get_ui_state: Callable[[], object]) -> None:
     """Freeze the existing objects and start collecting when idle.
 
-    `shown` must return a different object whenever input has changed the UI state.
+    `get_ui_state` must return a different object whenever input has changed the UI state.
     """
     gc.freeze()  # half of all objects are modules, styles and panes
     gc.set_threshold(*gc.get_threshold()[:2], OVERDUE_AFTER)
     gc.enable()
 
-    def look(before: object) -> None:
-        now = shown()
+    def poll(before: object) -> None:
+        now = get_ui_state()
         if now is before and gc.get_count()[2] >= DUE_AFTER:
             gc.collect()
-        timers.call_later(IDLE_S, lambda: look(now))
+        timers.call_later(IDLE_S, lambda: poll(now))
 
-    look(None)
+    poll(None)

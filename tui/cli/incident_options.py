@@ -34,9 +34,9 @@ def _resolve_slug(ctx: click.Context, param: click.Parameter, words: tuple[str, 
 
     if not words:
         return ""
-    named = {f"{row.n:02}": row.slug for row in rows()}
+    slug_by_number = {f"{row.n:02}": row.slug for row in rows()}
     text = " ".join(words)
-    return named.get(text.zfill(2)) or corrected_spelling(text, named.values())
+    return slug_by_number.get(text.zfill(2)) or corrected_spelling(text, slug_by_number.values())
 
 
 SLUG_HELP = "SLUG is an incident's name or number, as listed by `faultline incidents`."
@@ -82,31 +82,31 @@ def run_options(command: F) -> F:
     return command
 
 
-def runs_dir(wanted: str) -> Path:
-    """Create and return the directory for run records: `wanted`, or the default in the user's state directory."""
+def runs_dir(requested: str) -> Path:
+    """Create and return the directory for run records: `requested`, or the default in the user's state directory."""
     from cluster.processes.rundir import absolute
 
-    path = absolute(wanted) if wanted else runs_home()
+    path = absolute(requested) if requested else runs_home()
     path.mkdir(mode=0o700, parents=True, exist_ok=True)
     return path
 
 
-def parse_backends(texts: Iterable[str], card: IncidentSpec) -> dict[str, tuple[str, ...]]:
+def parse_backends(texts: Iterable[str], spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Parse `--backend NAME=URL[,URL…]` values and validate them against the incident's backends."""
     from scenarios.run.servers import check_urls
 
-    found: dict[str, tuple[str, ...]] = {}
+    urls_by_name: dict[str, tuple[str, ...]] = {}
     for text in texts:
         name, equals, urls = text.strip().strip("\"'").partition("=")
         name = name.strip().lower()
         if not equals or not name.isalnum():  # do not echo the value: it may contain a password
-            raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(card.backend) or 'none'}")
-        found[name] = (*found.get(name, ()), urls)
-    return check_urls(card.backend, found, card.slug)
+            raise UsageError(f"--backend: expected NAME=URL, where NAME is one of {', '.join(spec.backend) or 'none'}")
+        urls_by_name[name] = (*urls_by_name.get(name, ()), urls)
+    return check_urls(spec.backend, urls_by_name, spec.slug)
 
 
 def probe_backends(
-    texts: Iterable[str], card: IncidentSpec, runs: Iterable[Mapping[str, str]], scale: float | None
+    texts: Iterable[str], spec: IncidentSpec, runs: Iterable[Mapping[str, str]], scale: float | None
 ) -> tuple[dict[str, tuple[str, ...]], float]:
     """Parse `--backend` values and probe the servers that `runs` (the settings of each run) will use.
 
@@ -115,22 +115,22 @@ def probe_backends(
     """
     from scenarios.run.external_servers import probe_external_servers
 
-    checked = parse_backends(texts, card)
+    checked = parse_backends(texts, spec)
     if scale is None:
-        scale = float(measure_scale(card.scenario.core_share))
+        scale = float(measure_scale(spec.scenario.core_share))
         if scale > 1:
-            progress(f"{card.slug}: {scale_notice(scale)}")
-    possible = probe_external_servers(card, checked, runs, scale) if checked else scale
-    if possible != scale:
+            progress(f"{spec.slug}: {scale_notice(scale)}")
+    usable = probe_external_servers(spec, checked, runs, scale) if checked else scale
+    if usable != scale:
         progress(
-            f"{card.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {possible:g}"
+            f"{spec.slug}: this etcd's minimum lease TTL is too long for --scale {scale:g}; using --scale {usable:g}"
         )
-    return checked, possible
+    return checked, usable
 
 
-def print_result(document: Any, words: Callable[[], str], *, as_json: bool) -> None:
-    """Print a result to standard output: `document` as JSON, or the text that `words` returns."""
-    print(msgspec.json.encode(document).decode() if as_json else with_launcher_name(words()), flush=True)
+def print_result(document: Any, format_text: Callable[[], str], *, as_json: bool) -> None:
+    """Print a result to standard output: `document` as JSON, or the text that `format_text` returns."""
+    print(msgspec.json.encode(document).decode() if as_json else with_launcher_name(format_text()), flush=True)
 
 
 def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
@@ -143,6 +143,7 @@ def report_unexpected_exits(outcomes: Iterable[Outcome]) -> None:
 
 
 def exit_code(verdict: str) -> int:
+    """Return the exit code for the verdict of one run."""
     return _EXITS[verdict]
 
 
@@ -154,11 +155,11 @@ def comparison_exit_code(outcomes: Iterable[Any]) -> int:
     return UNKNOWN if "VACUOUS" in verdicts else GOOD
 
 
-def pair_exit_code(found: Pair) -> int:
+def pair_exit_code(pair: Pair) -> int:
     """Return the exit code of a pair: 0 if the broken run fails and the fixed run passes under the same faults."""
-    if found.good:
+    if pair.good:
         return GOOD
-    return comparison_exit_code((found.broken, found.canonical)) or (VIOLATION if found.same_faults else UNKNOWN)
+    return comparison_exit_code((pair.broken, pair.canonical)) or (VIOLATION if pair.same_faults else UNKNOWN)
 
 
 def progress(text: str) -> None:

@@ -21,13 +21,13 @@ def command(runs: str, as_json: bool) -> int:
     from scenarios.verdict.report import format_incident_list, incident_list_to_json
     from scenarios.verdict.verdicts import last_runs
 
-    known = read_all()
-    found = entries(known)
-    kept = runs_dir(runs)
-    last = {entry.row.slug: last_runs(kept, entry.row.slug) for entry in found if entry.card is not None}
+    catalog = read_all()
+    listed = entries(catalog)
+    runs_path = runs_dir(runs)
+    last = {entry.row.slug: last_runs(runs_path, entry.row.slug) for entry in listed if entry.card is not None}
     print_result(
-        incident_list_to_json(found, last), lambda: wrap_report(format_incident_list(found, last)), as_json=as_json
+        incident_list_to_json(listed, last), lambda: wrap_report(format_incident_list(listed, last)), as_json=as_json
     )
-    for why in errors_of_unlisted(known):
-        progress(why)
-    return USAGE if known.wrong else GOOD
+    for error in errors_of_unlisted(catalog):
+        progress(error)
+    return USAGE if catalog.wrong else GOOD

@@ -45,15 +45,15 @@ class InputWatcher:
 
 
 class InputLines:
-    """Calls `line` for each input line, `ended` at every EOF (including Ctrl-D), and `gone` if a read fails."""
+    """Calls `line` for each input line, `on_eof` at every EOF (including Ctrl-D), and `on_error` if a read fails."""
 
     def __init__(
-        self, source: int, line: Callable[[str], None], ended: Callable[[], None], gone: Callable[[], None]
+        self, source: int, line: Callable[[str], None], on_eof: Callable[[], None], on_error: Callable[[], None]
     ) -> None:
         self._source = source
         self._line = line
-        self._ended = ended
-        self._gone = gone
+        self._ended = on_eof
+        self._gone = on_error
         self._partial_line = b""
         self._watcher = InputWatcher(source, self._read)
 

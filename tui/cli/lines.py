@@ -79,48 +79,49 @@ def print_line(text: str) -> None:
 
 
 async def _run_client(session: LiveSession, steps: Steps = ()) -> int:
+    """Run a `LineClient` on standard input until it exits, then print a summary and return the exit code."""
     home = state_home()
     at_once = load_config({}, os.environ, config_file(), home).of("quit") == "at-once"
     source = sys.stdin.fileno()
     store = Store(session.initial, UiState(observer=session.observer), seat=session.name)
-    seat = LineClient(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
-    lines = InputLines(source, seat.handle_line, seat.handle_eof, seat.terminate)
+    client = LineClient(session, store, steps, asks=os.isatty(source), leaves_at_once=at_once)
+    lines = InputLines(source, client.handle_line, client.handle_eof, client.terminate)
     loop = asyncio.get_running_loop()
     handlers = {
-        signal.SIGINT: seat.handle_interrupt,
-        signal.SIGTERM: seat.terminate,
-        signal.SIGHUP: seat.terminate,
-        signal.SIGTSTP: seat.suspend,
+        signal.SIGINT: client.handle_interrupt,
+        signal.SIGTERM: client.terminate,
+        signal.SIGHUP: client.terminate,
+        signal.SIGTSTP: client.suspend,
     }
     for number, handler in handlers.items():
         if signal.getsignal(number) is not signal.SIG_IGN:
             loop.add_signal_handler(number, handler)
-    if seat.asks:
+    if client.asks:
         print_line(WELCOME)
     async with asyncio.TaskGroup() as tasks:
-        works = (
-            seat.receive_events(),
-            seat.announce(),
-            seat.submit(),
-            run_script_when_ready(seat.store, session, seat.script),
+        coroutines = (
+            client.receive_events(),
+            client.announce(),
+            client.submit(),
+            run_script_when_ready(client.store, session, client.script),
         )
-        others = [tasks.create_task(work) for work in works]
+        others = [tasks.create_task(work) for work in coroutines]
         lines.start()
-        await seat.left.wait()
+        await client.left.wait()
         lines.stop()
         for task in others:
             task.cancel()
         await session.close()
-    for label, text in script_rows(line.document() for line in seat.script.results.snapshot()):
+    for label, text in script_rows(line.document() for line in client.script.results.snapshot()):
         print_line(plain_text.plain(f"{label}: {text}"))
-    view = seat.store.view
+    view = client.store.view
     print_line(
         plain_text.plain(f"The lab {format_exit_summary(view)}." if view.lab is not None else "The lab did not start.")
     )
     if session.run_dir.exists():
         name = session.run_dir.name
         print_line(f"Lab {name} is still running. Run faultline attach {name} to attach, or add --stop to stop it.")
-    return seat.exit_code()
+    return client.exit_code()
 
 
 class LineClient:
@@ -149,7 +150,7 @@ class LineClient:
         self._command_to_confirm: CheckedCommand | None = None
         self._confirming_quit = False  # the previous line asked to quit and needs confirmation
         self._signalled = False
-        self._lost = ""
+        self._lost = ""  # the error message, if the connection to the lab was lost
 
     def exit_code(self) -> int:
         """Return the exit code: the checkers' verdict, unless the client was interrupted or lost its connection."""
@@ -278,14 +279,14 @@ class LineClient:
     def leave(self) -> None:
         """Quit. If that would stop the lab, first ask the user to confirm by quitting again."""
         store = self.store
-        ends = quit_sentence(store.view, store.ui, store.seat)
-        if self._confirming_quit or self._leaves_at_once or not ends:
+        stop_warning = quit_sentence(store.view, store.ui, store.seat)
+        if self._confirming_quit or self._leaves_at_once or not stop_warning:
             self.left.set()
             return
         self._confirming_quit = True
         print_line(
             plain_text.plain(
-                f"{ends} Type quit again to confirm, or type keep to leave the lab running after you quit."
+                f"{stop_warning} Type quit again to confirm, or type keep to leave the lab running after you quit."
             )
         )
 
@@ -313,21 +314,23 @@ class LineClient:
         self.left.set()
 
 
-def _help(about: str) -> list[str]:
-    """Return the help for one command, or the overview if `about` is empty."""
-    if not about:
-        asking = [f"{word or 'An empty line'}: shows {what}." for word, (_, what) in QUERIES.items()]
+def _help(topic: str) -> list[str]:
+    """Return the help for one command, or the overview if `topic` is empty."""
+    if not topic:
+        query_help = [f"{word or 'An empty line'}: shows {description}." for word, (_, description) in QUERIES.items()]
         verbs = ", ".join(verb.name for verb in VERBS)
         return [
-            *asking,
+            *query_help,
             f"Commands: {verbs}.",
             "For help on a command, type help and its name, such as help partition.",
             "Type quit to exit.",
         ]
-    verb = verb_at(about)
+    verb = verb_at(topic)
     if verb is None:
-        return [f"Unknown command {about}. Type help to list commands."]
+        return [f"Unknown command {topic}. Type help to list commands."]
     named = [
-        f", with a {name}" for sign, name in (("|", "vertical bar"), (">", "greater-than sign")) if sign in verb.example
+        f", with a {name}"
+        for symbol, name in (("|", "vertical bar"), (">", "greater-than sign"))
+        if symbol in verb.example
     ]
     return [verb.help, f"For example: {verb.example}{''.join(named)}"]

@@ -217,6 +217,7 @@ def _check_required_options(*pairs: tuple[str, bool, str, str]) -> None:
 
 
 def _check_report(*, headless: bool, lines: bool, as_json: bool, for_us: Micros | None) -> None:
+    """Raise `UsageError` if the output options conflict."""
     if not headless and (as_json or for_us is not None):
         raise UsageError("--for and --json require --headless")
     if lines and as_json:

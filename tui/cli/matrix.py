@@ -52,78 +52,84 @@ def command(
     from scenarios.verdict.matrix import build_row, build_table, format_matrix, name_of_run, plan_runs
 
     incident = load(slug)
-    kept = runs_dir(runs)
-    card = incident.card
+    runs_path = runs_dir(runs)
+    spec = incident.card
     seed = choose_seed(seed)
-    given = parse_backends(backends, card)
+    given = parse_backends(backends, spec)
     changed = {
-        settings: why or why_unusable(card, resolve_settings(card, "broken", settings), given)
-        for settings, why in plan_runs(card).items()
+        settings: why or why_unusable(spec, resolve_settings(spec, "broken", settings), given)
+        for settings, why in plan_runs(spec).items()
     }
     plans: list[tuple[str, str, tuple[str, ...]]] = [("broken", "broken", ())]
     plans += [(name_of_run(settings), "broken", settings) for settings, why in changed.items() if not why]
     plans.append(("canonical", "canonical", ()))
-    run_here = partial(run_one if scale is not None else run_autoscaled, incident, runs=kept)
+    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
     urls, scale = probe_backends(
-        backends, card, [resolve_settings(card, variant, settings) for _, variant, settings in plans], scale
+        backends, spec, [resolve_settings(spec, variant, settings) for _, variant, settings in plans], scale
     )
     rows: list[Row] = []
     for number, (label, variant, settings) in enumerate(plans, 1):
         progress(f"{slug}: {number} of {len(plans)}: {variant_name(label)} …")
-        rows.append(build_row(label, run_here(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
-    left_out = {name_of_run(settings): why for settings, why in changed.items() if why}
-    table = build_table(card, rows)
-    document = {"slug": slug, "seed": seed, "rows": rows, "left_out": left_out, "table": table}
+        rows.append(build_row(label, run_incident(RunOptions(variant, settings, seed, scale, urls), first=not rows)))
+    skipped = {name_of_run(settings): why for settings, why in changed.items() if why}
+    table = build_table(spec, rows)
+    document = {"slug": slug, "seed": seed, "rows": rows, "left_out": skipped, "table": table}
     if save:
-        found = _measure_mitigations(card, rows, RunOptions("broken", (), seed, scale, urls), run_here)
-        document["effects"] = found
+        effects = _measure_mitigations(spec, rows, RunOptions("broken", (), seed, scale, urls), run_incident)
+        document["effects"] = effects
     print_result(
         document,
-        lambda: format_matrix(rows, left_out, table) + (_minimal_fix_text(found) if save else ""),
+        lambda: format_matrix(rows, skipped, table) + (_minimal_fix_text(effects) if save else ""),
         as_json=as_json,
     )
     return comparison_exit_code(row.outcome for row in rows)
 
 
 def _measure_mitigations(
-    card: IncidentSpec, rows: Sequence[Row], options: RunOptions, run_here: Callable[..., Outcome]
+    spec: IncidentSpec, rows: Sequence[Row], options: RunOptions, run_incident: Callable[..., Outcome]
 ) -> Effects:
     """Collect the effect of each mitigation, search for the minimal fix, and save both for drill debriefs."""
     from scenarios.drill import effects as e
     from scenarios.drill.plan import are_compatible
 
-    known = {row.changed: e.measure_run(card, tuple(row.changed.split()), row.outcome) for row in rows[1:-1]}
+    measured = {row.changed: e.measure_run(spec, tuple(row.changed.split()), row.outcome) for row in rows[1:-1]}
 
     def is_fix(settings: tuple[str, ...]) -> bool:
         label = " ".join(settings)
-        if label not in known:
-            progress(f"{card.slug}: testing {label} as a fix …")
-            known[label] = e.measure_run(card, settings, run_here(replace(options, settings=settings), first=False))
-        return known[label].is_fix
+        if label not in measured:
+            progress(f"{spec.slug}: testing {label} as a fix …")
+            measured[label] = e.measure_run(
+                spec, settings, run_incident(replace(options, settings=settings), first=False)
+            )
+        return measured[label].is_fix
 
-    adjustable = {toggle.name for toggle in card.toggle if not toggle.staged}
-    alone = tuple(
-        one for one in known.values() if len(one.settings) == 1 and one.settings[0].partition("=")[0] in adjustable
+    adjustable = {setting.name for setting in spec.toggle if not setting.staged}
+    single_changes = tuple(
+        item
+        for item in measured.values()
+        if len(item.settings) == 1 and item.settings[0].partition("=")[0] in adjustable
     )
-    untouched = e.measure_run(card, (), rows[0].outcome)
-    progress(f"{card.slug}: repeating the broken run to measure variation …")
-    further = [run_here(options, first=False)]
-    if further[0].violations.count != untouched.violations:
-        further += [run_here(options, first=False) for _ in range(2)]
-    again = tuple(outcome.violations.count for outcome in further if outcome.verdict == untouched.verdict)
-    cure = e.find_minimal_fix(e.fixed_settings(card), is_fix)
-    found = e.Effects(e.FORMAT, card.slug, options.seed or 0, untouched, alone, cure, again=again)
-    if found.cure:
-        beside = ((one, (*found.cure, one)) for one in found.neutral_settings)
-        found = replace(
-            found, harmless=tuple(one for one, both in beside if are_compatible(card, both) and is_fix(both))
+    unmitigated = e.measure_run(spec, (), rows[0].outcome)
+    progress(f"{spec.slug}: repeating the broken run to measure variation …")
+    repeats = [run_incident(options, first=False)]
+    if repeats[0].violations.count != unmitigated.violations:
+        repeats += [run_incident(options, first=False) for _ in range(2)]
+    repeat_counts = tuple(outcome.violations.count for outcome in repeats if outcome.verdict == unmitigated.verdict)
+    minimal_fix = e.find_minimal_fix(e.fixed_settings(spec), is_fix)
+    effects = e.Effects(
+        e.FORMAT, spec.slug, options.seed or 0, unmitigated, single_changes, minimal_fix, again=repeat_counts
+    )
+    if effects.cure:
+        combinations = ((item, (*effects.cure, item)) for item in effects.neutral_settings)
+        effects = replace(
+            effects, harmless=tuple(item for item, both in combinations if are_compatible(spec, both) and is_fix(both))
         )
     if (home := effects_home()) is not None:
-        e.save(home, found)
-    return found
+        e.save(home, effects)
+    return effects
 
 
-def _minimal_fix_text(found: Effects) -> str:
+def _minimal_fix_text(effects: Effects) -> str:
     home = effects_home()
-    kept = f" Saved to {home / found.slug}.json." if home is not None else ""
-    return f"\n\nMinimal fix: {listed(found.cure) or 'none found'}.{kept}"
+    location = f" Saved to {home / effects.slug}.json." if home is not None else ""
+    return f"\n\nMinimal fix: {listed(effects.cure) or 'none found'}.{location}"

@@ -44,31 +44,35 @@ def command(
     from scenarios.verdict.report import check_case, format_cases
 
     incident = load(slug)
-    kept = runs_dir(runs)
-    card = incident.card
+    runs_path = runs_dir(runs)
+    spec = incident.card
     given = parse_backends(backends, incident.card)
     cases_of = [
-        (wanted, tuple(f"{name}={value}" for name, value in wanted.overrides.items()))
-        for wanted in incident.play.METAMORPHIC
+        (case_spec, tuple(f"{name}={value}" for name, value in case_spec.overrides.items()))
+        for case_spec in incident.play.METAMORPHIC
     ]
-    toggles = {wanted.name: resolve_settings(card, wanted.base, settings) for wanted, settings in cases_of}
+    resolved_settings = {
+        case_spec.name: resolve_settings(spec, case_spec.base, settings) for case_spec, settings in cases_of
+    }
     # If no case can run on these servers, probing for the broken variant below reports the reason.
-    left_out = {name: why for name, chosen in toggles.items() if (why := why_unusable(card, chosen, given))}
-    possible = [chosen for name, chosen in toggles.items() if name not in left_out]
-    run_here = partial(run_one if scale is not None else run_autoscaled, incident, runs=kept)
-    urls, scale = probe_backends(backends, card, possible or [card.variant_settings("broken")], scale)
+    skipped = {name: why for name, chosen in resolved_settings.items() if (why := why_unusable(spec, chosen, given))}
+    possible = [chosen for name, chosen in resolved_settings.items() if name not in skipped]
+    run_incident = partial(run_one if scale is not None else run_autoscaled, incident, runs=runs_path)
+    urls, scale = probe_backends(backends, spec, possible or [spec.variant_settings("broken")], scale)
     seed = choose_seed(seed)
     cases: list[Case] = []
-    for wanted, settings in cases_of:
-        if wanted.name in left_out:
-            progress(f"{slug}: {wanted.name}: skipped: {left_out[wanted.name]}")
+    for case_spec, settings in cases_of:
+        if case_spec.name in skipped:
+            progress(f"{slug}: {case_spec.name}: skipped: {skipped[case_spec.name]}")
             continue
-        progress(f"{slug}: {wanted.name} …")
+        progress(f"{slug}: {case_spec.name} …")
         cases.append(
-            check_case(wanted, run_here(RunOptions(wanted.base, settings, seed, scale, urls), first=not cases))
+            check_case(
+                case_spec, run_incident(RunOptions(case_spec.base, settings, seed, scale, urls), first=not cases)
+            )
         )
-    document = {"slug": slug, "seed": seed, "cases": cases, "left_out": left_out}
+    document = {"slug": slug, "seed": seed, "cases": cases, "left_out": skipped}
     print_result(document, lambda: wrap_report(format_cases(cases)), as_json=as_json)
-    if all(found.good for found in cases):
+    if all(case.good for case in cases):
         return GOOD
-    return comparison_exit_code(found.outcome for found in cases) or VIOLATION
+    return comparison_exit_code(case.outcome for case in cases) or VIOLATION

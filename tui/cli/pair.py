@@ -48,37 +48,37 @@ def command(
     from tui.modes.incidents.panes.differences import lines_of
 
     incident = load(slug)
-    kept = runs_dir(runs)
+    runs_path = runs_dir(runs)
     urls, scale = probe_backends(backends, incident.card, map(incident.card.variant_settings, VARIANTS), scale)
     seed = choose_seed(seed)
     outcomes: list[Outcome] = []
     for variant in VARIANTS:
         progress(f"{slug}: {variant_name(variant)} …")
-        outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), kept, first=not outcomes))
-    found = compare_pair(incident.card, *outcomes)
+        outcomes.append(run_one(incident, RunOptions(variant, (), seed, scale, urls), runs_path, first=not outcomes))
+    pair = compare_pair(incident.card, *outcomes)
     differing = _differences(incident.card, outcomes)
 
-    def words() -> str:
+    def format_text() -> str:
         compared = (
             ["", "Differences (broken → fixed):", *lines_of(differing, columns())] if differing is not None else []
         )
         drill = incident.card.drill
-        learnt = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if found.good else []
-        return "\n".join([wrap_report(format_pair(found)), *compared, *map(wrap_report, learnt)])
+        lesson = ["", f"Root cause: {drill.right.rstrip('.')}.", " ".join(drill.lesson.split())] if pair.good else []
+        return "\n".join([wrap_report(format_pair(pair)), *compared, *map(wrap_report, lesson)])
 
-    if not found.good and (why := overload_warning(scale, incident.card.scenario.core_share)):
+    if not pair.good and (why := overload_warning(scale, incident.card.scenario.core_share)):
         progress(f"{slug}: {why}")
     print_result(
-        {**{name: getattr(found, name) for name in found.__struct_fields__}, "differences": differing},
-        words,
+        {**{name: getattr(pair, name) for name in pair.__struct_fields__}, "differences": differing},
+        format_text,
         as_json=as_json,
     )
     if as_json:
         report_unexpected_exits(outcomes)
-    return pair_exit_code(found)
+    return pair_exit_code(pair)
 
 
-def _differences(card: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
+def _differences(spec: IncidentSpec, outcomes: list[Outcome]) -> Differences | None:
     """Compare the records of the two runs. Return None if a run ended in ERROR or its records are unreadable."""
     from scenarios.drill.effects import load_minimal_fix
     from scenarios.watch.description import load_updates
@@ -90,8 +90,8 @@ def _differences(card: IncidentSpec, outcomes: list[Outcome]) -> Differences | N
         return None
     try:
         broken, canonical = (
-            fold_all(RunView(outcome=outcome), load_updates(card, Path(outcome.run_dir))) for outcome in outcomes
+            fold_all(RunView(outcome=outcome), load_updates(spec, Path(outcome.run_dir))) for outcome in outcomes
         )
     except FaultlineError:  # a run directory has been removed
         return None
-    return compare_runs(broken, canonical, load_minimal_fix(card.scenario.slug, progress))
+    return compare_runs(broken, canonical, load_minimal_fix(spec.scenario.slug, progress))

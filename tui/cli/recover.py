@@ -42,17 +42,17 @@ def command(directory: Path, target: Path | None, nodes: int, damaged: bool, as_
     from cluster.telemetry.control import LabSpec
 
     target = target or directory.with_name(directory.name + "-recovered")
-    done = recover(directory, target, nodes, damaged=damaged)
-    write_membership(target, LabSpec(nodes=nodes, voters=nodes), done.nodes)
+    result = recover(directory, target, nodes, damaged=damaged)
+    write_membership(target, LabSpec(nodes=nodes, voters=nodes), result.nodes)
     if as_json:
-        print(msgspec.json.encode(done).decode())
+        print(msgspec.json.encode(result).decode())
         return 0
-    torn = f"; discarded {done.cut_bytes} bytes of a torn write" if done.cut_bytes else ""
+    torn = f"; discarded {result.cut_bytes} bytes of a torn write" if result.cut_bytes else ""
     print(
-        f"Recovered up to entry {done.index} of term {done.term} "
-        f"(keys: {done.keys}, log entries replayed: {done.entries}){torn}"
+        f"Recovered up to entry {result.index} of term {result.term} "
+        f"(keys: {result.keys}, log entries replayed: {result.entries}){torn}"
     )
-    for line in describe_log_damage(done.damage, done.index, done.last_seen):
+    for line in describe_log_damage(result.damage, result.index, result.last_seen):
         print(line)
     print(
         with_launcher_name(f"The new cluster is in {target}. To start it: faultline live --data {quote_path(target)}")

@@ -28,8 +28,10 @@ class RehearsalResult(msgspec.Struct, frozen=True):
     """The result of rehearsing one incident.
 
     Attributes:
+        good: Whether the broken run failed and the fixed run passed.
         up_s: The time until the broken run was ready to start.
         between_s: The time from its verdict until the fixed run was ready.
+        took_s: The duration of the whole rehearsal.
         why: What went wrong, or "".
     """
 
@@ -72,8 +74,8 @@ class Rehearsal:
             self._runs.go("canonical")
         return self._result(slug, up_s, between_s, time.monotonic() - began_s)
 
-    async def _wait_until(self, seen: Callable[[], bool], running: asyncio.Task[None]) -> None:
-        while not (seen() or running.done()):
+    async def _wait_until(self, condition: Callable[[], bool], running: asyncio.Task[None]) -> None:
+        while not (condition() or running.done()):
             self._view_changed.clear()
             await self._view_changed.wait()
 
@@ -89,7 +91,7 @@ class Rehearsal:
         run = self._runs.view.runs.get(side)
         return run is not None and run.over
 
-    def _result(self, slug: str, up_s: float, between_s: float, took_s: float) -> RehearsalResult:
+    def _result(self, slug: str, up_s: float, between_s: float, elapsed_s: float) -> RehearsalResult:
         runs = self._runs.view.runs
         outcomes = [runs[side].outcome for side in SIDES if side in runs]
         verdicts = {side: _verdict(runs[side].outcome if side in runs else None) for side in SIDES}
@@ -97,11 +99,11 @@ class Rehearsal:
             (f"{variant_name(side)}: {runs[side].lost}" for side in SIDES if side in runs and runs[side].lost), ""
         )
         broken, canonical = outcomes if len(outcomes) == len(SIDES) else (None, None)
-        found = (
+        pair = (
             compare_pair(load(slug).card, broken, canonical) if broken is not None and canonical is not None else None
         )
-        good, why = (found.good, found.why) if found is not None else (False, "")
-        return RehearsalResult(slug, good, verdicts, up_s, between_s, took_s, lost or why)
+        good, why = (pair.good, pair.why) if pair is not None else (False, "")
+        return RehearsalResult(slug, good, verdicts, up_s, between_s, elapsed_s, lost or why)
 
 
 def _verdict(outcome: Outcome | None) -> str:
@@ -110,26 +112,26 @@ def _verdict(outcome: Outcome | None) -> str:
     return f"{outcome.verdict} {outcome.violations.count}" if outcome.violations.count else outcome.verdict
 
 
-def format_rehearsal(found: RehearsalResult, runs: Path) -> str:
+def format_rehearsal(result: RehearsalResult, runs: Path) -> str:
     """Format a result for the presenter: whether the incident is ready, and the fallback if it is not."""
-    verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in found.verdicts.items())
-    headline = f"{found.slug:<26} {verdicts}  {found.took_s:.0f} s  {'ready' if found.good else 'NOT READY'}"
-    more = [found.why] if found.why else []
-    if found.up_s > SLOW_S:
-        more.append(f"startup takes {found.up_s:.0f} s: use the time to ask the audience the question")
-    if found.between_s > SLOW_S:
+    verdicts = ", ".join(f"{variant_name(side)} {verdict}" for side, verdict in result.verdicts.items())
+    headline = f"{result.slug:<26} {verdicts}  {result.took_s:.0f} s  {'ready' if result.good else 'NOT READY'}"
+    more = [result.why] if result.why else []
+    if result.up_s > SLOW_S:
+        more.append(f"startup takes {result.up_s:.0f} s: use the time to ask the audience the question")
+    if result.between_s > SLOW_S:
         more.append(
-            f"the fixed run is ready {found.between_s:.0f} s after the broken run ends: "
+            f"the fixed run is ready {result.between_s:.0f} s after the broken run ends: "
             "use the time to discuss the fixes"
         )
-    if not found.good:
-        more.append(describe_fallback(runs, found.slug))
+    if not result.good:
+        more.append(describe_fallback(runs, result.slug))
     return "\n".join([headline, *(f"{'':<26} {text}" for text in more)])
 
 
 def describe_fallback(runs: Path, slug: str) -> str:
     """Describe what the demo will show if the incident fails again."""
-    kept = last_good_pair(runs, slug)
-    if kept is None:
+    recorded_pair = last_good_pair(runs, slug)
+    if recorded_pair is None:
         return "no recorded pair to fall back on: rehearse again, or skip this incident"
-    return f"if the incident fails again, the demo replays the pair {recording_label(str(kept[0]))}"
+    return f"if the incident fails again, the demo replays the pair {recording_label(str(recorded_pair[0]))}"

@@ -20,7 +20,7 @@ _RECORDING_HEADER = MARK + b"1\n"  # repro version 4 stores the frames of record
 
 
 def load_repro(path: str) -> Repro:
-    """Read a repro file. Raise `UsageError`."""
+    """Read a repro file. Raise `UsageError` if it is invalid."""
     return decode_repro(read_input(path, REPRO_BYTES_MAX), path)
 
 

@@ -76,21 +76,27 @@ def command(
         if not as_json:
             duration_s = incident.card.scenario.duration_s * scale
             progress(f"{slug}: with the original timing, the run takes up to {duration_s:.0f} s")
-    toggles = resolve_settings(incident.card, variant, settings)  # reject invalid settings first
+    resolved_settings = resolve_settings(incident.card, variant, settings)  # reject invalid settings first
     # The dashboard can also run the other variant.
-    runs_of = [toggles, *map(incident.card.variant_settings, ("broken", "canonical"))] if watch else [toggles]
+    settings_per_run = (
+        [resolved_settings, *map(incident.card.variant_settings, ("broken", "canonical"))]
+        if watch
+        else [resolved_settings]
+    )
     try:
-        urls, scale = probe_backends(backends, incident.card, runs_of, scale)
-    except EnvironmentFailed as failed:
+        urls, scale = probe_backends(backends, incident.card, settings_per_run, scale)
+    except EnvironmentFailed as error:
         if not as_json:
             raise
         # With --json, a run that could not start still prints a report with the usual fields.
         print_result(
-            outcome_without_run(slug, variant, toggles, seed or 0, scale or 1.0, str(failed)), str, as_json=True
+            outcome_without_run(slug, variant, resolved_settings, seed or 0, scale or 1.0, str(error)),
+            str,
+            as_json=True,
         )
         return exit_code("ERROR")
     options = RunOptions(variant, settings, seed, scale, urls, without)
-    for unused in options.backends.keys() - needed_backends(incident.card.backend, toggles).keys():
+    for unused in options.backends.keys() - needed_backends(incident.card.backend, resolved_settings).keys():
         progress(f"{slug}: --backend {unused} is not used with these settings")
     if watch:
         from tui.cli.watch import watch_run

@@ -21,24 +21,24 @@ if TYPE_CHECKING:
     from scenarios.watch.request import RunOptions
 
 
-def run_one(incident: Incident, asked: RunOptions, runs: Path, *, first: bool) -> Outcome:
+def run_one(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
     """Run an incident. An environment failure is raised for the first run, and is an ERROR outcome for later ones."""
     from scenarios.card.model import resolve_settings
     from scenarios.records.outcome import outcome_without_run
     from scenarios.run.runner import run
 
     try:
-        return run(incident, asked, runs)
-    except EnvironmentFailed as failed:
+        return run(incident, options, runs)
+    except EnvironmentFailed as error:
         if first:  # no verdict is lost, and the later runs would fail the same way
             raise
-        toggles = resolve_settings(incident.card, asked.variant, asked.settings)
+        resolved_settings = resolve_settings(incident.card, options.variant, options.settings)
         return outcome_without_run(
-            incident.card.slug, asked.variant, toggles, asked.seed or 0, asked.scale, str(failed)
+            incident.card.slug, options.variant, resolved_settings, options.seed or 0, options.scale, str(error)
         )
 
 
-def run_autoscaled(incident: Incident, asked: RunOptions, runs: Path, *, first: bool) -> Outcome:
+def run_autoscaled(incident: Incident, options: RunOptions, runs: Path, *, first: bool) -> Outcome:
     """Like `run_one`, but raise the scale to what the machine's load requires.
 
     If the run ends before its workload finishes, retry once with a larger scale.
@@ -46,16 +46,18 @@ def run_autoscaled(incident: Incident, asked: RunOptions, runs: Path, *, first: 
     from scenarios.records import Records
 
     slug = incident.card.slug
-    wanted = float(measure_scale(incident.card.scenario.core_share))
-    if wanted > asked.scale:
-        progress(f"{slug}: {scale_notice(wanted)}")
-        asked = replace(asked, scale=wanted)
-    outcome = run_one(incident, asked, runs, first=first)
+    required_scale = float(measure_scale(incident.card.scenario.core_share))
+    if required_scale > options.scale:
+        progress(f"{slug}: {scale_notice(required_scale)}")
+        options = replace(options, scale=required_scale)
+    outcome = run_one(incident, options, runs, first=first)
     if (
         outcome.verdict != "VACUOUS"
-        or retry_scale(asked.scale) <= asked.scale
+        or retry_scale(options.scale) <= options.scale
         or Records(Path(outcome.run_dir)).all_done()
     ):
         return outcome
-    progress(f"{slug}: the run ended before its workload finished; retrying with --scale {retry_scale(asked.scale):g}")
-    return run_one(incident, replace(asked, scale=retry_scale(asked.scale)), runs, first=False)
+    progress(
+        f"{slug}: the run ended before its workload finished; retrying with --scale {retry_scale(options.scale):g}"
+    )
+    return run_one(incident, replace(options, scale=retry_scale(options.scale)), runs, first=False)

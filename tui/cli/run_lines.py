@@ -37,25 +37,25 @@ def _announced_state(run: RunView) -> tuple[object, ...]:
     return run.phase, bool(run.went_ns), tuple(bool(fault.ended_ns) for fault in run.faults), is_window_open(run)
 
 
-def run_with_announcements(slug: str, asked: RunOptions, runs: Path) -> int:
+def run_with_announcements(slug: str, options: RunOptions, runs: Path) -> int:
     """Run an incident with live announcements, and return the exit code of its verdict."""
-    return asyncio.run(_run(slug, asked, runs))
+    return asyncio.run(_run(slug, options, runs))
 
 
-async def _run(slug: str, asked: RunOptions, runs: Path) -> int:
-    announcer = RunAnnouncer(asked.variant)
+async def _run(slug: str, options: RunOptions, runs: Path) -> int:
+    announcer = RunAnnouncer(options.variant)
     incident_runs = IncidentRuns(
         runs,
         announcer.changed,
         lambda text, bad: print_line(plain(text)),
-        Settings(asked.seed, asked.scale, asked.backends),
+        Settings(options.seed, options.scale, options.backends),
     )
     try:
         await incident_runs.look(slug)
-        for setting in asked.settings:
+        for setting in options.settings:
             toggle, _, value = setting.partition("=")
-            incident_runs.choose(slug, asked.variant, toggle, value)
-        await incident_runs.run(slug, (asked.variant,))
+            incident_runs.choose(slug, options.variant, toggle, value)
+        await incident_runs.run(slug, (options.variant,))
     finally:
         await incident_runs.close()
     lines, code = summarize_session(slug, incident_runs.newest)

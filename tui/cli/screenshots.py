@@ -63,12 +63,12 @@ def command(out: str, chosen: tuple[str, ...], recordings: str) -> int:
         folder = Path(recordings or stack.enter_context(tempfile.TemporaryDirectory(prefix="faultline-")))
         folder.mkdir(parents=True, exist_ok=True)
         for run in RUNS:
-            taken = [shot for shot in shots if shot.run == run.name]
-            if taken:
-                _capture_lab(run, taken, folder / f"{run.name}.flt", Path(out))
-        for act in INCIDENT_SHOTS:
-            if not chosen or act.name in chosen:
-                _capture_incident(act, folder / "runs", Path(out))
+            run_shots = [shot for shot in shots if shot.run == run.name]
+            if run_shots:
+                _capture_lab(run, run_shots, folder / f"{run.name}.flt", Path(out))
+        for incident_shot in INCIDENT_SHOTS:
+            if not chosen or incident_shot.name in chosen:
+                _capture_incident(incident_shot, folder / "runs", Path(out))
         if not chosen or DRILL_SHOT.name in chosen:
             asyncio.run(_capture_drill(folder / "drill", Path(out)))
     if not chosen or DEBUG_SHOT.name in chosen:
@@ -127,18 +127,18 @@ async def _capture_drill(runs: Path, out: Path) -> None:
     )
     drill = DrillRun(options)
     _print_progress(f"running a drill of {shot.slug} until it pages")
-    picture = None
+    screenshot = None
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(drill.play())
         # "strained" means that the host was too busy for the batch.
         while not running.done() and not any(batch.state in ("harmed", "strained") for batch in drill.view.batches):
             await asyncio.wait([running], timeout=REPORT_PERIOD_S)
         if drill.view.pages and not running.done():
-            picture = await capture_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
+            screenshot = await capture_dashboard(EMPTY, shot.size, (), UiState(screen="desk", lab=False), drill=drill)
         await drill.close()
-    if picture is None:
+    if screenshot is None:
         raise EnvironmentFailed(f"the drill of {shot.slug} did not page: retry when the host is idle")
-    write(picture.svg, shot.size[0], out / shot.name)
+    write(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
 
@@ -153,8 +153,8 @@ async def _capture_debugger(out: Path) -> None:
     setup = Setup(seed=shot.seed, calm=True, clients=1, faults=(), steps=3_000, schedule=shot.schedule)
     run = DebugRun(Debugger(setup, lambda name, data: None), f"seed {shot.seed}")
     await run.play()
-    picture = await capture_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
-    write(picture.svg, shot.size[0], out / shot.name)
+    screenshot = await capture_dashboard(EMPTY, shot.size, shot.keys, UiState(screen="time", lab=False), debugged=run)
+    write(screenshot.svg, shot.size[0], out / shot.name)
     _print_progress(f"{out / shot.name}.svg and .png")
 
 
@@ -171,8 +171,8 @@ async def _load_or_run_pair(shot: IncidentShot, runs: Path) -> IncidentView:
         _print_progress(f"running {shot.slug}, broken and fixed")
         await incident_runs.run(shot.slug, SIDES)
     verdicts = [
-        one.outcome.verdict if one.outcome is not None else ""
-        for one in map(incident_runs.view.runs.__getitem__, SIDES)
+        run_view.outcome.verdict if run_view.outcome is not None else ""
+        for run_view in map(incident_runs.view.runs.__getitem__, SIDES)
     ]
     if verdicts != ["FAIL", "PASS"]:
         raise EnvironmentFailed(

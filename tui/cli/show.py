@@ -20,8 +20,8 @@ def command(slug: str, as_json: bool) -> int:
     found = entry(slug)
     if found.wrong:
         raise UsageError(found.wrong)
-    if (card := found.card) is None:
+    if (spec := found.card) is None:
         print_result(report_row_to_json(found.row), lambda: wrap_report(format_report_row(found.row)), as_json=as_json)
     else:
-        print_result(spec_to_json(card), lambda: wrap_report(format_spec(card)), as_json=as_json)
+        print_result(spec_to_json(spec), lambda: wrap_report(format_spec(spec)), as_json=as_json)
     return 0

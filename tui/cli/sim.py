@@ -204,6 +204,7 @@ def _script(path: str, nodes: tuple[NodeId, ...]) -> list[ScriptLine]:
 
 
 def _engine(address: str, jobs: int) -> Engine:
+    """Return the engine that runs the seeds: Dask if `address` is set, else this process or a process pool."""
     if address:
         from cluster.sweep.dask_engine import cluster_engine
 

@@ -30,11 +30,11 @@ def format_exit_summary(view: ClusterView) -> str:
     ]
     if view.ops is not None:
         parts.append(f"{view.ops.ok} of {view.ops.invoked} operations ok")
-    states = [light.state for light in view.lights.values()]
+    states = [check.state for check in view.lights.values()]
     if view.exits:
         more = f" (and {len(view.exits) - 1} more)" if len(view.exits) > 1 else ""
         parts.append(f"{view.exits[0].process} exited: {view.exits[0].how}{more}")
-    violated = [display_check(light.light) for light in view.lights.values() if light.state == "violated"]
+    violated = [display_check(check.light) for check in view.lights.values() if check.state == "violated"]
     if violated:
         parts.append(f"VIOLATED: {', '.join(violated)}")
     elif states:
@@ -138,10 +138,10 @@ def _until(ended_ms: float | None) -> str:
     return "to the end" if ended_ms is None else f"to {ended_ms / 1000:.1f} s"
 
 
-def describe_unexpected_exit(found: dict[str, Any]) -> str:
+def describe_unexpected_exit(entry: dict[str, Any]) -> str:
     """Describe an unexpected exit: `n2 exited at 4.2 s: SIGKILL from outside`."""
-    who = found["process"] if found["process"].startswith("n") else f"client {found['process']}"
-    return f"{who} exited at {found['at_ms'] / 1000:.1f} s: {found['how']}"
+    process = entry["process"] if entry["process"].startswith("n") else f"client {entry['process']}"
+    return f"{process} exited at {entry['at_ms'] / 1000:.1f} s: {entry['how']}"
 
 
 def _exit(report: Mapping[str, Any]) -> str:
@@ -164,5 +164,5 @@ def _yes_no(value: bool | None, yes: str, no: str) -> str:
 
 def _invariants(invariants: dict[str, Any], violations: int) -> str:
     unknown = [display_check(name) for name, state in invariants["states"].items() if state == "unknown"]
-    words = f"{_format_count(violations, 'violation')} in {_format_count(invariants['checked'], 'check')}"
-    return words + (f"; unknown: {', '.join(unknown)}" if unknown else "")
+    summary = f"{_format_count(violations, 'violation')} in {_format_count(invariants['checked'], 'check')}"
+    return summary + (f"; unknown: {', '.join(unknown)}" if unknown else "")

@@ -21,15 +21,15 @@ if TYPE_CHECKING:
     from tui.app import FaultlineApp
 
 
-def watch_run(slug: str, asked: RunOptions, runs: Path, *, theme: str, ascii_only: bool) -> int:
+def watch_run(slug: str, options: RunOptions, runs: Path, *, theme: str, ascii_only: bool) -> int:
     """Show a run until the user quits. Return the exit code of the runs started here, or 0 if there were none."""
     from tui.cli.dashboard import require_terminal
 
     require_terminal()
-    pane = 1 + SIDES.index(asked.variant)
+    pane = 1 + SIDES.index(options.variant)
     ui = UiState(screen="run", pane=pane, ascii=ascii_only, lab=False)
-    ui = ui.updated(IncidentState(slug=slug, side=asked.variant))
-    return asyncio.run(_watch(slug, asked, runs, theme, ui))
+    ui = ui.updated(IncidentState(slug=slug, side=options.variant))
+    return asyncio.run(_watch(slug, options, runs, theme, ui))
 
 
 def show_finished_run(run_dir: Path, *, theme: str, ascii_only: bool) -> int:
@@ -57,16 +57,16 @@ async def _run_dashboard(ui: UiState, theme: str, runs: Path, begin: Callable[[F
     return INTERRUPTED if await run_app(app, session) else GOOD
 
 
-async def _watch(slug: str, asked: RunOptions, runs: Path, theme: str, ui: UiState) -> int:
+async def _watch(slug: str, options: RunOptions, runs: Path, theme: str, ui: UiState) -> int:
     from tui.app import DashboardOptions
     from tui.cli.dashboard import build_app, run_app
     from tui.cli.watch_summary import summarize_session
     from tui.modes.incidents.runs import Settings
 
     def begin(app: FaultlineApp) -> None:
-        app.context.controller(IncidentsMode).watch(asked.variant, asked.settings, without=asked.without)
+        app.context.controller(IncidentsMode).watch(options.variant, options.settings, without=options.without)
 
-    settings = Settings(asked.seed, asked.scale, asked.backends)
+    settings = Settings(options.seed, options.scale, options.backends)
     session = IdleSession()
     app = build_app(session, EMPTY, ui, theme, DashboardOptions([IncidentsMode(runs, settings)], begin))
     signalled = await run_app(app, session)

@@ -24,7 +24,7 @@ def summarize_session(slug: str, newest: Mapping[tuple[str, str], RunView]) -> t
     runs = {side: newest[slug, side] for side in SIDES if (slug, side) in newest}
     outcomes = {side: run.outcome for side, run in runs.items() if run.outcome is not None}
     if len(outcomes) == len(SIDES):
-        return _of_pair(slug, outcomes["broken"], outcomes["canonical"])
+        return _summarize_pair(slug, outcomes["broken"], outcomes["canonical"])
     lines = []
     codes = [GOOD]
     for side, run in runs.items():
@@ -43,15 +43,15 @@ def summarize_session(slug: str, newest: Mapping[tuple[str, str], RunView]) -> t
     return lines, max(codes)
 
 
-def _of_pair(slug: str, broken: Outcome, canonical: Outcome) -> tuple[list[str], int]:
-    found = entry(slug)
-    assert found.card is not None, "an incident that ran has a spec"
-    if why_not_comparable := build_incident_card(found).why_not_comparable(broken, canonical):
+def _summarize_pair(slug: str, broken: Outcome, canonical: Outcome) -> tuple[list[str], int]:
+    catalog_entry = entry(slug)
+    assert catalog_entry.card is not None, "an incident that ran has a spec"
+    if why_not_comparable := build_incident_card(catalog_entry).why_not_comparable(broken, canonical):
         lines = [
             format_run(broken),
             format_run(canonical),
             f"✗ the two runs cannot be compared: {why_not_comparable}",
         ]
         return lines, comparison_exit_code((broken, canonical)) or UNKNOWN
-    both = compare_pair(found.card, broken, canonical)
-    return [format_pair(both)], pair_exit_code(both)
+    pair = compare_pair(catalog_entry.card, broken, canonical)
+    return [format_pair(pair)], pair_exit_code(pair)

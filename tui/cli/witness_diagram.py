@@ -93,6 +93,7 @@ def _columns(shown: Sequence[WitnessOperation], labels: Sequence[str]) -> tuple[
 
 
 def _draw(lane: list[str], entry: WitnessOperation, label: str, columns: dict[int, int]) -> None:
+    """Draw an operation's interval and label into `lane`. `columns` maps history positions to columns."""
     left = columns[entry.begun]
     right = len(lane) - 1 if entry.ended is None else columns[entry.ended]
     lane[left : right + 1] = ("┄" if entry.ended is None else "─") * (right + 1 - left)
@@ -120,9 +121,15 @@ def _operation_rows(shown: Sequence[WitnessOperation], width: int) -> list[str]:
     unit = next(((size, name) for size, name in _UNITS_NS if max(times, default=0) - since_ns >= size), _UNITS_NS[0])
     for letter, entry in zip(_LETTERS, shown, strict=False):
         operation = entry.operation
-        who = f"process {operation.process}" + (f" at {operation.node}" if operation.node else "")
+        caller = f"process {operation.process}" + (f" at {operation.node}" if operation.node else "")
         rows.append(
-            (letter, describe_operation(entry), who, _format_interval(entry, since_ns, *unit), f"line {operation.line}")
+            (
+                letter,
+                describe_operation(entry),
+                caller,
+                _format_interval(entry, since_ns, *unit),
+                f"line {operation.line}",
+            )
         )
     # Overlong rows are wrapped separately and do not affect the column widths.
     narrow = [row for row in rows if len("  ".join(row)) + 2 <= width] or rows
@@ -152,13 +159,13 @@ def _indented(text: str, width: int, mark: str = "") -> list[str]:
 def describe_operation(entry: WitnessOperation) -> str:
     """Describe an operation, such as `cas 1 → 2` or `write 3 failed`."""
     operation = entry.operation
-    what = format_value(operation.value)
+    argument = format_value(operation.value)
     if operation.f == "cas":
-        what = f"{format_value(operation.expect)} → {what}"
+        argument = f"{format_value(operation.expect)} → {argument}"
     elif operation.said in ("delete", "del"):
-        what = ""
+        argument = ""
     failed = " failed" if operation.outcome == "fail" else ""
-    return f"{operation.said} {what}".strip() + failed
+    return f"{operation.said} {argument}".strip() + failed
 
 
 def format_value(value: State) -> str:
@@ -184,12 +191,12 @@ def _format_interval(entry: WitnessOperation, since_ns: int, size: int, unit: st
 
 def format_alternatives(values: Iterable[State], more: bool = False) -> str:
     """Format values as `1, 2 or nil`. With `more`, end the list with "others"."""
-    words = [format_value(value) for value in values]
-    if not words:
+    formatted = [format_value(value) for value in values]
+    if not formatted:
         return "none"
     if more:
-        words.append("others")
-    return " or ".join((", ".join(words[:-1]), words[-1])) if len(words) > 1 else words[0]
+        formatted.append("others")
+    return " or ".join((", ".join(formatted[:-1]), formatted[-1])) if len(formatted) > 1 else formatted[0]
 
 
 def wrap_to_width(text: str, width: int = WIDTH) -> list[str]:

@@ -1,7 +1,8 @@
 """The bottom rows of every screen: the key row, the recent keys in presentation mode, and prompts.
 
 Invariants:
-- A key that is disarmed is grey. A key that the user's role never has is absent.
+- A key that is temporarily disabled, such as a fault key while the keyboard is disarmed, is drawn grey. A key that the
+  user's role cannot use at all, such as a fault key for a read-only observer, is not listed.
 - The key row never wraps: the least important keys are left out.
 """
 
@@ -27,7 +28,16 @@ GROUP_SEPARATOR = "│ "  # between groups, where there is room for it
 
 
 class _Key(NamedTuple):
-    """A candidate for the key row. `labels` has the longest form first."""
+    """A candidate for the key row.
+
+    Attributes:
+        priority: Keys with a lower number are kept first when the row is too narrow.
+        name: The name of the key's action.
+        group: The index of the key's group in the row.
+        shown: The key as displayed, such as "p" or "← →".
+        labels: The alternative labels, longest first.
+        allowed: False if the key is temporarily disabled.
+    """
 
     priority: int
     name: str
@@ -52,6 +62,7 @@ def action_at(modes: ModeSet, ui: UiState, width: int, column: int) -> str:
 
 
 def _lay_out(modes: ModeSet, ui: UiState, width: int) -> tuple[Row, dict[str, range]]:
+    """Lay out the current mode's keys. Return the row, and the columns of each action."""
     mode = modes.current(ui)
     footer = mode.footer(ui)
     scopes = mode.scopes(ui)
@@ -134,7 +145,11 @@ def _around_caret(prompt: Prompt, room: int) -> tuple[str, str, str]:
 
 
 def _preview_rows(lines: Sequence[PreviewLine], width: int, height: int) -> list[Row]:
-    """Lay out a preview. Lines that do not fit share the last row, so that every side of a partition is shown."""
+    """Lay out the preview of a command's effect in at most `height` rows.
+
+    If the first line is a warning, later lines are dropped so that the warning can wrap. Otherwise the lines that do
+    not fit are joined in the last row, because a partition's preview has one line per side and should list them all.
+    """
     if lines and lines[0].tone == "warning":
         lines = lines[: max(1, height + 1 - len(wrap(lines[0].text, max(8, width - 1))))]
     elif len(lines) > height > 0:
@@ -159,6 +174,7 @@ def _wrap_into_spare_rows(lines: Sequence[PreviewLine], width: int, height: int)
 
 
 def _menu_rows(prompt: Prompt, width: int, height: int) -> list[Row]:
+    """Lay out a prompt that offers single-key choices, followed by its preview."""
     spans: list[Span] = [(f" {prompt.label}  ", "prompt")]
     for key, label in prompt.choices:
         spans += [(key, "prompt+key"), (f" {label}   ", "prompt")]

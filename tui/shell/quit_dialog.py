@@ -17,7 +17,7 @@ from textual.widgets import Button, Static
 from tui.shell.controller import QuitOption
 
 
-class _Answer(NamedTuple):
+class _ButtonSpec(NamedTuple):
     """A button of the dialog. See `QuitOption`."""
 
     key: str
@@ -26,7 +26,7 @@ class _Answer(NamedTuple):
     hint: str
 
 
-LINES_NEEDED = 18
+LINES_NEEDED = 18  # terminal height below which the dialog is compact
 
 
 class LeaveScreen(ModalScreen[str]):
@@ -36,12 +36,15 @@ class LeaveScreen(ModalScreen[str]):
 
     def __init__(self, sentences: Sequence[str], options: Sequence[QuitOption] = ()) -> None:
         super().__init__()
-        self._sentences = sentences
+        self._consequences = sentences
         self._explanations = [option.explanation for option in options]
-        self._answers = {
-            "leave": _Answer("q", "Quit", "Quit", "quit"),
-            **{option.name: _Answer(option.key, option.label, option.short_label, option.hint) for option in options},
-            "stay": _Answer("esc", "Cancel", "Cancel", "cancel"),
+        self._buttons = {
+            "leave": _ButtonSpec("q", "Quit", "Quit", "quit"),
+            **{
+                option.name: _ButtonSpec(option.key, option.label, option.short_label, option.hint)
+                for option in options
+            },
+            "stay": _ButtonSpec("esc", "Cancel", "Cancel", "cancel"),
         }
         self._by_key = {"q": "leave", "ctrl+c": "leave", "escape": "stay"}
         self._by_key |= {option.key: option.name for option in options}
@@ -52,11 +55,13 @@ class LeaveScreen(ModalScreen[str]):
         with Vertical(id="dialog"):
             yield Static("Quit?", id="what", markup=False)
             yield Static(
-                "\n".join((*self._sentences, *(self._explanations if not small else ()))), id="sentence", markup=False
+                "\n".join((*self._consequences, *(self._explanations if not small else ()))),
+                id="sentence",
+                markup=False,
             )
             with Horizontal(id="buttons"):
-                for name, answer in self._answers.items():
-                    label = f"{answer.key} {answer.short_label}" if small else f"{answer.key}  {answer.label}"
+                for name, button in self._buttons.items():
+                    label = f"{button.key} {button.short_label}" if small else f"{button.key}  {button.label}"
                     variant = {"stay": "primary", "leave": "error"}.get(name, "default")
                     yield Button(label, id=name, variant=variant, compact=small)  # type: ignore[arg-type]
             yield Static("", id="other", markup=False)
@@ -73,5 +78,5 @@ class LeaveScreen(ModalScreen[str]):
             self.focus_next(Button) if event.key == "right" else self.focus_previous(Button)
         elif event.is_printable:
             event.stop()
-            keys = ", ".join(f"{answer.key} to {answer.hint}" for answer in self._answers.values())
+            keys = ", ".join(f"{button.key} to {button.hint}" for button in self._buttons.values())
             self.query_one("#other", Static).update(f"Unknown key {event.character}. Press {keys}.")

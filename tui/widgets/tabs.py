@@ -1,9 +1,10 @@
-"""The parts of the title bar that all modes share: the tabs, and the badge of work that waits for input."""
+"""The parts of the title bar that all modes share: the tabs and the WAITING badge."""
 
 from __future__ import annotations
 
 from tui.state import Span, UiState
 
+# Minimum title bar widths, in cells, for a label on every tab and for wider spacing.
 LABELLED_FROM = 120
 _SPACED_FROM = 160
 
@@ -22,5 +23,5 @@ def tab_spans(ui: UiState, width: int = 0) -> list[Span]:
 
 
 def waiting_badge(ui: UiState) -> list[Span]:
-    """Return the badge for background work that waits for the user."""
+    """Return the badge that names a background task that is waiting for user input."""
     return [(f"{ui.waiting} WAITING", "badge.warn")]

@@ -1,4 +1,4 @@
-"""Connectivity and timing facts derived from the cluster view: partition sides, faulty links and ages.
+"""Connectivity and timing facts derived from the cluster view: partition sides, faulty links and report ages.
 
 Ground truth (processes, links, sides) comes from the supervisor; roles and terms come from the nodes' last reports.
 """

@@ -68,14 +68,14 @@ class LabController(Controller):
             ":",
             label=lambda: ":",
             offers=self._offers,
-            explained=self._explained,
+            explained=self._explain_command,
             give=self.ask,
         )
         self.prompts = {
             ":": self._line.answer,
-            "cut": self._answer_cut,
+            "cut": self._handle_partition_key,
             "pause": self._pause.answer,
-            **dict.fromkeys(MENUS, self._answer_menu),
+            **dict.fromkeys(MENUS, self._handle_menu_key),
         }
         self._display_actions: dict[str, Callable[[], None]] = {
             "mark": lambda: store.act(NodeMarked()),
@@ -130,16 +130,16 @@ class LabController(Controller):
         """Run an operator action."""
         ui = self._store.ui
         view = self._store.view
-        hit = ",".join(targets(view, ui))
+        target_list = ",".join(targets(view, ui))
         match action.name:
             case "cut":
-                self._propose_cut()
+                self._propose_partition()
             case "pause":
-                self._pause.open(hit)
+                self._pause.open(target_list)
             case menu if menu in MENUS:
                 choices = tuple((choice.key, choice.label) for choice in MENUS[menu])
-                label = f"{menu} {hit.replace(',', ' ')}:"
-                self._store.act(r.PromptOpened(Prompt(menu, label, hit, hints(MENU_HINT), choices=choices)))
+                label = f"{menu} {target_list.replace(',', ' ')}:"
+                self._store.act(r.PromptOpened(Prompt(menu, label, target_list, hints(MENU_HINT), choices=choices)))
             case "repeat":
                 if self._last:
                     self.ask(self._last)
@@ -157,7 +157,7 @@ class LabController(Controller):
             case "freeze" | "to-leader" if view.frozen if action.name == "freeze" else view.until:
                 self.ask("resume")
             case _:
-                self.ask(action.text.format(T=hit))
+                self.ask(action.text.format(T=target_list))
 
     def _arm(self) -> None:
         self._store.act(r.FlagToggled("armed"))
@@ -278,15 +278,15 @@ class LabController(Controller):
     def ask(self, text: str) -> None:
         """Validate a command and send it, after a confirmation if it would lose the quorum or data."""
         try:
-            asked = check_command(text, self._roster)
+            checked = check_command(text, self._roster)
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
             return
         ui = self._store.ui
-        if ui.observer or (not ui.armed and asked.danger != SAFE):
+        if ui.observer or (not ui.armed and checked.danger != SAFE):
             self._dashboard.say(rejection_message(ui), bad=True)
-        elif asked.sentence:
-            self._dashboard.confirm(asked.text, asked.sentence, asked.typed, partial(self.send, asked.text))
+        elif checked.sentence:
+            self._dashboard.confirm(checked.text, checked.sentence, checked.typed, partial(self.send, checked.text))
         else:
             self.send(text)
 
@@ -297,7 +297,7 @@ class LabController(Controller):
 
     # ---- prompts ----------------------------------------------------------------------------------------------------
 
-    def _propose_cut(self) -> None:
+    def _propose_partition(self) -> None:
         try:
             text = partition_command(self._store.ui, self._roster)
             sides = preview(text, self._roster)
@@ -306,14 +306,14 @@ class LabController(Controller):
             return
         self._store.act(r.PromptOpened(Prompt("cut", f"{text}   enter apply · e edit · esc cancel", text, sides)))
 
-    def _answer_cut(self, prompt: Prompt, key: str, character: str) -> None:
+    def _handle_partition_key(self, prompt: Prompt, key: str, character: str) -> None:
         if key == "enter":
             self._store.act(r.PromptClosed())
             self.ask(prompt.value)
         elif key == "e":
             self._line.open(prompt.value)
 
-    def _answer_menu(self, prompt: Prompt, key: str, character: str) -> None:
+    def _handle_menu_key(self, prompt: Prompt, key: str, character: str) -> None:
         choice = choice_for(prompt.verb, key)
         if choice is not None:
             self._line.open(choice.text.format(T=prompt.value))
@@ -328,7 +328,7 @@ class LabController(Controller):
         """Return completions for cluster commands. Observers get none; `CommandLine` adds display commands."""
         return complete(text, self._roster) if not self._store.ui.observer else []
 
-    def _explained(self, text: str) -> tuple[PreviewLine, ...]:
+    def _explain_command(self, text: str) -> tuple[PreviewLine, ...]:
         """Return the completions, usage and predicted effect of a partly typed command."""
         if self._store.ui.observer:
             return hints("  ".join(SHELL_COMMANDS))
@@ -367,13 +367,16 @@ def check_command(text: str, roster: Roster) -> CheckedCommand:
     if sentence is None:
         return CheckedCommand(text, danger)
     # Resolve roles now, so that the command targets the nodes named in the dialog even if the leader changes.
-    meant = command if command.drawn else command.resolved(roster)
+    resolved = command if command.drawn else command.resolved(roster)
     return CheckedCommand(
-        text if meant == command else display_command(meant.canonical()), danger, sentence, _to_be_typed(meant)
+        text if resolved == command else display_command(resolved.canonical()),
+        danger,
+        sentence,
+        _confirmation_text(resolved),
     )
 
 
-def _to_be_typed(command: Command) -> str:
+def _confirmation_text(command: Command) -> str:
     """Return the text that confirms a command: the node names for a wipe, otherwise ""."""
     return ",".join(command.targets) if isinstance(command, Wipe) else ""
 

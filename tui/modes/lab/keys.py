@@ -9,10 +9,12 @@ from tui.shell.keys import GENERAL_KEYS, SHELL_SCOPES
 from tui.shell.mode import Footer
 from tui.state import UiState
 
+# The help heading of each action group.
 TOPICS = {"recording": "Replay", "break": "Inject faults", "repair": "Recover", "steer": "Control the lab"}
 # The "cluster" scope has the keys that need no selected node, which the timeline tab also offers.
 SCOPES = SHELL_SCOPES | {"lab", "cluster"}
 
+# Action name -> priority, for each group of the key row. Lower numbers are kept first in a narrow row.
 _FOOTER_GROUPS = (
     {
         "cut": 1,
@@ -31,6 +33,7 @@ _FOOTER_GROUPS = (
     {"mark": 6, "inspect": 7, "command": 4, "filter": 9, **GENERAL_KEYS},
 )
 
+# In a command template (`text`), {T} stands for the target nodes.
 ACTIONS = (
     Action(
         name="cut",

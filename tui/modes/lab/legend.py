@@ -34,7 +34,7 @@ _FAULTS = {
 _LAG = {
     lag.OLD_KEYS: "has outdated keys",
     lag.OLD_GENERATION: "knows only an earlier generation",
-    lag.NEVER: "never heard from this node",
+    lag.NEVER: "unknown to this observer",
     lag.NO_DATA: "no report from this observer",
     lag.SELF: "the node itself",
 }

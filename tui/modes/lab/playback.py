@@ -74,19 +74,19 @@ class PlaybackKeys:
     def do(self, name: str) -> None:
         """Run an action of the "recording" group."""
         playback = self._playback
-        told = ""
+        event_text = ""
         match name:
             case "play":
                 self._run_or_pause()
             case "line-on" | "line-back":
                 wanted = line_filter(self._store.view, self._store.ui)
                 self._store.jump(playback.step_line(1 if name == "line-on" else -1, wanted))
-                told = playback.current_event_text
+                event_text = playback.current_event_text
             case "chapter-on" | "chapter-back":
                 self._store.jump(playback.step_chapter(1 if name == "chapter-on" else -1))
             case "step-on" | "step-back":
                 self._store.jump(playback.step(1 if name == "step-on" else -1))
-                told = playback.current_event_text
+                event_text = playback.current_event_text
             case "second-on" | "second-back":
                 by_us = SECOND_US if name == "second-on" else -SECOND_US
                 self._store.jump(playback.seek(playback.position_us + by_us))
@@ -98,7 +98,7 @@ class PlaybackKeys:
                 place = min(range(len(SPEEDS)), key=lambda i: abs(SPEEDS[i] - playback.speed))
                 place += 1 if name == "faster" else -1
                 playback.set_speed(SPEEDS[min(max(0, place), len(SPEEDS) - 1)])
-        self._store.note(paused=not playback.playing, speed=playback.speed, last=StatusText(told))
+        self._store.note(paused=not playback.playing, speed=playback.speed, last=StatusText(event_text))
 
     def to_line(self, at_us: int) -> None:
         """Pause, and seek to the time of a log line."""
@@ -120,9 +120,9 @@ class PlaybackKeys:
 
     def follow(self) -> bool:
         """Advance the search and pause at the end. Call this periodically; it returns whether to repaint."""
-        plays = self._playback.playing
+        was_playing = self._playback.playing
         self.pause_at_end()
-        return self._continue_search() or plays
+        return self._continue_search() or was_playing
 
     def _continue_search(self) -> bool:
         ui = self._store.ui

@@ -84,19 +84,19 @@ def with_existing_nodes(ui: UiState, view: ClusterView) -> UiState:
     return ui
 
 
-def newest_own_fault(view: ClusterView, seat: str) -> FaultView | None:
+def newest_own_fault(view: ClusterView, client_name: str) -> FaultView | None:
     """Return the fault that `undo` would end: the newest active one that this client injected."""
-    own = [fault for fault in view.faults.values() if not seat or fault.fault.by == seat]
+    own = [fault for fault in view.faults.values() if not client_name or fault.fault.by == client_name]
     return max(own, key=lambda fault: fault.fault.id, default=None)
 
 
-def undo_text(view: ClusterView, seat: str) -> StatusText:
+def undo_text(view: ClusterView, client_name: str) -> StatusText:
     """Describe the fault that `u` would undo; the short form omits the effect of undoing it."""
-    newest = newest_own_fault(view, seat)
+    newest = newest_own_fault(view, client_name)
     if newest is None:
         return StatusText()
     verb = BY_NAME.get(newest.fault.kind)
-    back = verb.undo if verb is not None else ""
+    undo_effect = verb.undo if verb is not None else ""
     lost = "; in-memory state is lost" if verb is not None and verb.danger == "residue" else ""
     text = display_command(newest.fault.text)
-    return StatusText(text + (f" ({back}{lost})" if back else ""), text)
+    return StatusText(text + (f" ({undo_effect}{lost})" if undo_effect else ""), text)

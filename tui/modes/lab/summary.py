@@ -10,14 +10,16 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import count
 
 
-def lab_ends(view: ClusterView, ui: UiState, seat: str) -> bool:
+def lab_ends(view: ClusterView, ui: UiState, client_name: str) -> bool:
     """Return whether the running lab stops when this client detaches."""
-    return ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and stops_on_detach(view, seat)
+    return (
+        ui.lab and ui.mode == "LIVE" and not ui.observer and view.lab is not None and stops_on_detach(view, client_name)
+    )
 
 
-def quit_sentence(view: ClusterView, ui: UiState, seat: str) -> str:
+def quit_sentence(view: ClusterView, ui: UiState, client_name: str) -> str:
     """Describe the lab that quitting would stop, or return "" if it would keep running."""
-    if view.lab is None or not lab_ends(view, ui, seat):
+    if view.lab is None or not lab_ends(view, ui, client_name):
         return ""
     minutes, seconds = divmod((view.latest_event_us - view.lab.at_us) // 1_000_000, 60)
     faults = count(len(view.faults), "fault") if view.faults else "no faults"
@@ -26,8 +28,9 @@ def quit_sentence(view: ClusterView, ui: UiState, seat: str) -> str:
 
 
 def lab_status(view: ClusterView) -> str:
+    """Return the status for the terminal title, such as `leader n2, 1 fault`, or "" before the lab starts."""
     if view.lab is None:
         return ""
     leader = current_leader(view)
-    who = "frozen" if view.frozen else f"leader {leader.node}" if leader is not None else "no leader"
-    return f"{who}, {count(len(view.faults), 'fault')}" if view.faults else who
+    status = "frozen" if view.frozen else f"leader {leader.node}" if leader is not None else "no leader"
+    return f"{status}, {count(len(view.faults), 'fault')}" if view.faults else status

@@ -26,20 +26,22 @@ def process_cause(view: ClusterView, name: NodeId) -> str:
     if node is None:
         return "unknown"
     since = duration(time_in_process_state(view, node))
-    words = {"down": f"down for {since}", "paused": f"paused for {since}", "starting": "still starting"}
-    return words.get(node.process, "")
+    causes = {"down": f"down for {since}", "paused": f"paused for {since}", "starting": "still starting"}
+    return causes.get(node.process, "")
 
 
 def link_cause(links: dict[Pair, LinkFault], source: NodeId, target: NodeId) -> str:
     """Explain why traffic between `source` and `target` is blocked or degraded."""
-    there = links.get((source, target))
-    back = links.get((target, source))
-    if there is not None and there.cut:
-        both = back is not None and back.cut
-        return f"partitioned (#{there.lease})" if both else f"cannot receive from {source} (partition #{there.lease})"
-    if back is not None and back.cut:
-        return f"cannot send to {source} (partition #{back.lease})"
-    return next((cause for link in (there, back) if link is not None and (cause := _link_trouble(link))), "")
+    forward = links.get((source, target))
+    reverse = links.get((target, source))
+    if forward is not None and forward.cut:
+        both = reverse is not None and reverse.cut
+        return (
+            f"partitioned (#{forward.lease})" if both else f"cannot receive from {source} (partition #{forward.lease})"
+        )
+    if reverse is not None and reverse.cut:
+        return f"cannot send to {source} (partition #{reverse.lease})"
+    return next((cause for link in (forward, reverse) if link is not None and (cause := _link_trouble(link))), "")
 
 
 def _link_trouble(link: LinkFault) -> str:
@@ -71,16 +73,16 @@ def disk_cause(view: ClusterView, name: NodeId) -> str:
 
 def lag_cause(view: ClusterView, links: dict[Pair, LinkFault], leader: NodeState, peer: PeerProgress) -> str:
     """Explain why a follower lags, or return "" if it is up to date or its entries are in flight."""
-    known = (
+    cause = (
         process_cause(view, peer.node)
         or link_cause(links, leader.node, peer.node)
         or process_cause(view, leader.node)  # a paused leader sends nothing
         or disk_cause(view, peer.node)
     )
-    if known == process_cause(view, leader.node) and known:
-        return f"leader {leader.node} is {known}"
-    if known:
-        return known
+    if cause == process_cause(view, leader.node) and cause:
+        return f"leader {leader.node} is {cause}"
+    if cause:
+        return cause
     if peer.state == "probe":
         return "probing for the last matching log entry"
     behind = leader.commit - peer.match_index

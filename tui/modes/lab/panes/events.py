@@ -48,28 +48,28 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not lines:
         return fit([[(f" no events match {ui.filter!r}" if ui.filter else " no events yet", "dim")]], width, height)
     zero = view.lab.at_us if view.lab else 0
-    who_cells = 7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6
-    here = selected_index(lines, ui)
+    node_cells = 7 if len(view.nodes) >= LARGE_CLUSTER_MIN else 6
+    selected = selected_index(lines, ui)
     entries = {
-        place: _entry(lines[place], zero, width, who_cells, marked=place == here and not ui.follow)
-        for place in window_around(len(lines), here, height)
+        place: _entry(lines[place], zero, width, node_cells, marked=place == selected and not ui.follow)
+        for place in window_around(len(lines), selected, height)
     }
     # Wrapped events need extra rows. Drop the events farthest from the selected one to make room.
     while len(entries) > 1 and sum(map(len, entries.values())) > height:
-        del entries[max(entries, key=lambda place: abs(place - here))]
+        del entries[max(entries, key=lambda place: abs(place - selected))]
     return [row for entry in entries.values() for row in entry][:height]
 
 
-def _entry(line: LineGroup, zero_us: int, width: int, who_cells: int, *, marked: bool) -> list[Row]:
+def _entry(line: LineGroup, zero_us: int, width: int, node_cells: int, *, marked: bool) -> list[Row]:
     """Draw an event's time, node, kind and text in one or two rows. The repeat count is always visible."""
     # Show hundredths of a second: a whole election can fit in one tenth.
     hundredths = max(0, line.first_us - zero_us) // 10_000 % 10
-    over = "+cursor" if marked else ""
+    style_suffix = "+cursor" if marked else ""
     head: Row = (
         ("▸" if marked else " ", "cursor" if marked else "axis"),
-        (f"{clock(line.first_us, zero_us)}{hundredths} ", f"axis{over}"),
-        (line.who.ljust(who_cells), f"dim{over}"),
-        (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "") + over),
+        (f"{clock(line.first_us, zero_us)}{hundredths} ", f"axis{style_suffix}"),
+        (line.who.ljust(node_cells), f"dim{style_suffix}"),
+        (f"{display_tag(line.kind):<8}", KIND_STYLES.get(line.kind, "") + style_suffix),
     )
     style = "cursor" if marked else "dim" if line.kind in ("VOTE", "START") else ""
     indent = width_of(head)

@@ -68,9 +68,9 @@ def _side_line(letter: str, side: Sequence[NodeId], roster: Roster) -> PreviewLi
     more = f" and {len(side) - NAMES_MAX} more" if len(side) > NAMES_MAX else ""
     count = f"{len(voters)} of {len(roster.voters)} voters"
     if len(voters) < roster.quorum:
-        says = f"{count}: no quorum, cannot commit"
+        outcome = f"{count}: no quorum, cannot commit"
     elif roster.leader in side:
-        says = f"{count}: quorum, keeps its leader"
+        outcome = f"{count}: quorum, keeps its leader"
     else:
-        says = f"{count}: quorum, elects a new leader"
-    return PreviewLine(f"{letter}  {names}{more}  {says}", "caution" if len(voters) < roster.quorum else "hint")
+        outcome = f"{count}: quorum, elects a new leader"
+    return PreviewLine(f"{letter}  {names}{more}  {outcome}", "caution" if len(voters) < roster.quorum else "hint")

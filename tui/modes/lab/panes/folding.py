@@ -24,7 +24,8 @@ QUIET_US: Micros = 1_000_000
 LATE_US: Micros = 100_000
 LONG_US: Micros = 1_000_000  # groups that span this long show their duration
 LARGE_CLUSTER_MIN = 16  # the minimum size of a large cluster
-_CONTRARY: dict[str, frozenset[str]] = {
+# A line of the first kind ends the reporting node's open groups of the other kinds.
+_OPPOSITE_KINDS: dict[str, frozenset[str]] = {
     "SUSPECT": frozenset({"CLEAR"}),
     "CLEAR": frozenset({"SUSPECT"}),
     "UP": frozenset({"DOWN", "PAUSE"}),
@@ -62,7 +63,7 @@ class LineGroup(NamedTuple):
         return f" ×{self.times}" + (f", for {duration(span_us)}" if span_us >= LONG_US else "")
 
 
-class _Fold:
+class _GroupBuilder:
     """A group under construction."""
 
     def __init__(self, line: LogLine, subject: str, measures: tuple[str, ...]) -> None:
@@ -100,34 +101,34 @@ class _Fold:
 
 def group_lines(lines: Iterable[LogLine], *, crowd: bool = False) -> tuple[LineGroup, ...]:
     """Group similar lines, oldest first. Set `crowd` for a cluster of at least `LARGE_CLUSTER_MIN` nodes."""
-    return _folded(tuple(lines), crowd)
+    return _group_cached(tuple(lines), crowd)
 
 
-# Most frames have an unchanged log, and hashing it costs about 1% of folding it.
+# Most frames have an unchanged log, and hashing it costs about 1% of grouping it.
 @lru_cache(maxsize=3)
-def _folded(lines: tuple[LogLine, ...], crowd: bool) -> tuple[LineGroup, ...]:
-    folds: list[_Fold] = []
-    growing: dict[tuple[str, int, str], _Fold] = {}
+def _group_cached(lines: tuple[LogLine, ...], large_cluster: bool) -> tuple[LineGroup, ...]:
+    folds: list[_GroupBuilder] = []
+    open_groups: dict[tuple[str, int, str], _GroupBuilder] = {}
     for line in lines:
-        pattern, subject, measures = _pattern_and_measures(line, crowd)
+        pattern, subject, measures = _pattern_and_measures(line, large_cluster)
         key = (line.kind, line.fault, pattern)
-        known = growing.get(key)
+        open_group = open_groups.get(key)
         if line.kind in LANDMARKS:
-            growing.clear()
-        elif known is not None and line.at_us - known.last.at_us <= QUIET_US:
-            known.add(line, subject, measures)
+            open_groups.clear()
+        elif open_group is not None and line.at_us - open_group.last.at_us <= QUIET_US:
+            open_group.add(line, subject, measures)
             continue
-        _close_contrary_folds(growing, line)
-        folds.append(_Fold(line, subject, measures))
+        _close_opposite_groups(open_groups, line)
+        folds.append(_GroupBuilder(line, subject, measures))
         if line.kind not in LANDMARKS:
-            growing[key] = folds[-1]
+            open_groups[key] = folds[-1]
     return tuple(_sort_by_event_time(fold.result() for fold in folds))
 
 
-def _sort_by_event_time(told: Iterable[LineGroup]) -> list[LineGroup]:
+def _sort_by_event_time(groups: Iterable[LineGroup]) -> list[LineGroup]:
     """Sort groups by event time, moving none by `LATE_US` or more."""
     ordered: list[LineGroup] = []
-    for fold in told:
+    for fold in groups:
         place = len(ordered)
         while place and 0 < ordered[place - 1].first_us - fold.first_us < LATE_US:
             place -= 1
@@ -135,23 +136,23 @@ def _sort_by_event_time(told: Iterable[LineGroup]) -> list[LineGroup]:
     return ordered
 
 
-def _close_contrary_folds(growing: dict[tuple[str, int, str], _Fold], line: LogLine) -> None:
-    contrary = _CONTRARY.get(line.kind, frozenset())
-    for key in [key for key, fold in growing.items() if key[0] in contrary and line.node in fold.nodes]:
-        del growing[key]
+def _close_opposite_groups(open_groups: dict[tuple[str, int, str], _GroupBuilder], line: LogLine) -> None:
+    contrary = _OPPOSITE_KINDS.get(line.kind, frozenset())
+    for key in [key for key, fold in open_groups.items() if key[0] in contrary and line.node in fold.nodes]:
+        del open_groups[key]
 
 
 @lru_cache(maxsize=4_096)
-def _pattern_and_measures(line: LogLine, crowd: bool) -> tuple[str, str, tuple[str, ...]]:
-    """Split a line into what alike lines share, its subject if that may differ (in a crowd), and its measurements."""
-    subject = line.subject if crowd else ""
+def _pattern_and_measures(line: LogLine, large_cluster: bool) -> tuple[str, str, tuple[str, ...]]:
+    """Return the text that similar lines share, the line's subject (in a large cluster only), and its measurements."""
+    subject = line.subject if large_cluster else ""
     measures = tuple(found[0] for found in _NUMBER.finditer(line.text) if _is_measure(found, line))
     pattern = _NUMBER.sub(lambda found: _MEASURE_MARK if _is_measure(found, line) else found[0], line.text)
     return re.sub(rf"\b{re.escape(subject)}\b", "", pattern, count=1) if subject else pattern, subject, measures
 
 
 def _is_measure(number: re.Match[str], line: LogLine) -> bool:
-    """Return whether a number may differ between alike lines: a duration, the φ of a suspicion, or the line's PID."""
+    """Return whether a number may differ between similar lines: a duration, the φ of a suspicion, or the line's PID."""
     return bool(
         number["unit"] or (number["fraction"] and line.kind == "SUSPECT") or (line.pid and number[0] == str(line.pid))
     )

@@ -82,6 +82,7 @@ def _head(view: ClusterView, ui: UiState, node: NodeView) -> list[Span]:
 
 
 def _fact(label: str, text: str, width: int, style: str = "") -> list[Row]:
+    """Return a label and its text, wrapped to at most three rows."""
     return wrapped(text, width, style, lead=f"{label:<{LABEL_CELLS}}", lead_style="axis", lines_max=3)
 
 
@@ -89,14 +90,15 @@ def _fact(label: str, text: str, width: int, style: str = "") -> list[Row]:
 
 
 def _facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
+    """Return the labelled rows that describe a node's process, role, log, timer, disk, clock and traffic."""
     lines = _process_facts(view, node, width)
     state = node.state
     if state is None:
         return lines + _fact("role", "no report since the process started", width, "dim")
     age = max(0, view.now_us - state.at_us)
     stale = age > STALE_US or node.process in ("paused", "down")
-    believes, style = _own_belief(view, node, state)
-    lines += _fact("role", believes + (f" (last report {duration(age)} ago)" if stale else ""), width, style)
+    role_text, style = _own_belief(view, node, state)
+    lines += _fact("role", role_text + (f" (last report {duration(age)} ago)" if stale else ""), width, style)
     if state.role != "observer":
         lines += _fact("log", *_log(view, state, width))
         lines += _fact("timer", *_timer(view, node, state, width))
@@ -114,12 +116,14 @@ def _facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
 
 
 def _process_facts(view: ClusterView, node: NodeView, width: int) -> list[Row]:
-    words = {"up": "running", "paused": "paused", "down": "down", "starting": "starting"}[node.process]
+    status = {"up": "running", "paused": "paused", "down": "down", "starting": "starting"}[node.process]
     since = f" for {duration(max(0, view.now_us - node.since_us))}" if node.since_us else ""
     pid = f", pid {node.pid}" if node.pid and node.process in ("up", "paused") else ""
-    life = f", incarnation {node.epoch}" if node.epoch > 1 else ""
+    incarnation = f", incarnation {node.epoch}" if node.epoch > 1 else ""
     why = f": {node.why}" if node.why and node.process != "up" else ""
-    lines = _fact("process", f"{words}{since}{pid}{life}{why}", width, "good" if node.process == "up" else "warn")
+    lines = _fact(
+        "process", f"{status}{since}{pid}{incarnation}{why}", width, "good" if node.process == "up" else "warn"
+    )
     if node.node in voters_of(view) and node.process == "up":
         reached = reachable_voters(view, blocked_links(view), node.node)
         quorum = quorum_size(view)
@@ -139,8 +143,8 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
         if stale:
             assert leader is not None, "a newer leader exists"
             return f"leader in term {state.term}. Stale: {leader.node} is the leader in term {leader.term}", "bad"
-        heard = "" if has_quorum_contact(view, state) else ". No quorum contact, so it cannot commit"
-        return f"leader in term {state.term}, {vote}{heard}", "bad" if heard else "good"
+        quorum_note = "" if has_quorum_contact(view, state) else ". No quorum contact, so it cannot commit"
+        return f"leader in term {state.term}, {vote}{quorum_note}", "bad" if quorum_note else "good"
     follows = f"follows {state.leader}" if state.leader else "no known leader"
     behind = leader is not None and leader.term > state.term
     late = f". Stale: {leader.node} is the leader in term {leader.term}" if behind and leader is not None else ""
@@ -149,12 +153,17 @@ def _own_belief(view: ClusterView, node: NodeView, state: NodeState) -> tuple[st
 
 
 def _log(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, str]:
+    """Return the text, width and style of the `log` row, as arguments for `_fact`."""
     open_entries = state.last_index - state.commit
     text = f"last {state.last_index}, committed {state.commit}, applied {state.applied}"
-    doomed = first_overwritten_index(state, current_leader(view))
-    if doomed is not None:
-        lost = state.last_index - doomed + 1
-        return f"{text}; {count(lost, 'entry', 'entries')} from index {doomed} will be overwritten", width, "bad"
+    overwritten_from = first_overwritten_index(state, current_leader(view))
+    if overwritten_from is not None:
+        lost = state.last_index - overwritten_from + 1
+        return (
+            f"{text}; {count(lost, 'entry', 'entries')} from index {overwritten_from} will be overwritten",
+            width,
+            "bad",
+        )
     waits = f"; {count(open_entries, 'entry', 'entries')} not committed" if open_entries else ""
     return text + waits, width, ""
 
@@ -181,8 +190,8 @@ def _disk(view: ClusterView, state: NodeState, width: int) -> tuple[str, int, st
 
 def _clock(node: NodeView, state: NodeState, width: int) -> tuple[str, int, str]:
     skew = f"skew {'+' if state.skew_us > 0 else '−'}{duration(abs(state.skew_us))}" if state.skew_us else "no skew"
-    froze = f", last stall {duration(node.frozen_us)}" if node.frozen_us else ""
-    return skew + froze, width, "warn" if state.skew_us else ""
+    stall = f", last stall {duration(node.frozen_us)}" if node.frozen_us else ""
+    return skew + stall, width, "warn" if state.skew_us else ""
 
 
 def _traffic(state: NodeState) -> str:

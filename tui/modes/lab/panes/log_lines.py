@@ -39,11 +39,11 @@ def line_filter(view: ClusterView, ui: UiState) -> Callable[[LogLine], bool]:
 
 def line_keys(lines: Sequence[LineGroup]) -> list[Key]:
     """Return the `Key` of each line."""
-    met = Counter[Micros]()
+    occurrences = Counter[Micros]()
     keys = []
     for line in lines:
-        keys.append((line.first_us, met[line.first_us]))
-        met[line.first_us] += 1
+        keys.append((line.first_us, occurrences[line.first_us]))
+        occurrences[line.first_us] += 1
     return keys
 
 

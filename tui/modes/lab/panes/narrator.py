@@ -95,8 +95,8 @@ def sentence(view: ClusterView) -> Sentence:
 
 def sentence_and_hint(view: ClusterView) -> tuple[Sentence, Hint | None]:
     """Return the first matching rule's sentence and hint."""
-    rule, said = _first_matching_rule(view)
-    return said, HINTS.get(rule)
+    rule, result = _first_matching_rule(view)
+    return result, HINTS.get(rule)
 
 
 def situation(view: ClusterView) -> Hashable:
@@ -119,9 +119,9 @@ def sentence_for_listener(view: ClusterView, announced: Container[int]) -> str:
 
 def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sentence | None], Sentence]:
     for rule in RULES:
-        said = rule(view)
-        if said is not None:
-            return rule, said
+        result = rule(view)
+        if result is not None:
+            return rule, result
     raise AssertionError("the last rule always matches")
 
 
@@ -130,13 +130,13 @@ def _first_matching_rule(view: ClusterView) -> tuple[Callable[[ClusterView], Sen
 
 def _check_violated(view: ClusterView) -> Sentence | None:
     """Report a violated check, preferring lost writes."""
-    red = sorted(
-        (light for light in view.lights.values() if light.state == "violated"), key=lambda light: light.light != "acked"
+    violated = sorted(
+        (check for check in view.lights.values() if check.state == "violated"), key=lambda check: check.light != "acked"
     )
-    if not red:
+    if not violated:
         return None
-    headline = VIOLATED.get(red[0].light, f"Invariant violated ({display_check(red[0].light)})")
-    return f"{headline}: {describe_check(red[0])}", "bad"
+    headline = VIOLATED.get(violated[0].light, f"Invariant violated ({display_check(violated[0].light)})")
+    return f"{headline}: {describe_check(violated[0])}", "bad"
 
 
 def _lab_ended(view: ClusterView) -> Sentence | None:
@@ -194,8 +194,8 @@ def _no_write_commits(view: ClusterView) -> Sentence | None:
     if stuck is None:
         return None
     leader = view.nodes[stuck.leader].state
-    waits = leader.last_index - leader.commit if leader is not None else 0
-    wait = f" {count(waits, 'write')} pending, none lost." if waits > 0 else ""
+    pending = leader.last_index - leader.commit if leader is not None else 0
+    wait = f" {count(pending, 'write')} pending, none lost." if pending > 0 else ""
     stalled = f"Writes are stalled under leader {stuck.leader}: {stuck.why}."
     if stuck.count < quorum_size(view):
         return (
@@ -213,16 +213,16 @@ def _stale_leader(view: ClusterView) -> Sentence | None:
         return None
     node = view.nodes[stale[0]]
     assert node.state is not None
-    met = len(reachable_voters(view, blocked_links(view), node.node))
+    reachable = len(reachable_voters(view, blocked_links(view), node.node))
     where = f" (side {side_letter(node.side)})" if is_partitioned(view) else ""
     return (
-        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {met} of "
+        f"{node.node}{where} is a stale leader from term {node.state.term}. It reaches {reachable} of "
         f"{len(voters_of(view))} voters and needs {quorum_size(view)}, so writes sent to it cannot commit.",
         "warn",
     )
 
 
-def _leader_troubled(view: ClusterView) -> Sentence | None:
+def _leader_impaired(view: ClusterView) -> Sentence | None:
     """Report a leader that is paused, has lost its quorum, or has a stalled disk."""
     leader = _leader(view)
     node = view.nodes[leader.node]
@@ -233,10 +233,10 @@ def _leader_troubled(view: ClusterView) -> Sentence | None:
             "Without its heartbeats, the followers elect a new leader.",
             "warn",
         )
-    met = len(reachable_voters(view, blocked_links(view), leader.node))
-    if met < needed:
+    reachable = len(reachable_voters(view, blocked_links(view), leader.node))
+    if reachable < needed:
         return (
-            f"Leader {leader.node} (term {leader.term}) reaches only {met} of {len(voters_of(view))} voters "
+            f"Leader {leader.node} (term {leader.term}) reaches only {reachable} of {len(voters_of(view))} voters "
             "and cannot commit. It steps down after one election timeout without a quorum.",
             "warn",
         )
@@ -245,24 +245,24 @@ def _leader_troubled(view: ClusterView) -> Sentence | None:
     return None
 
 
-def _network_cut(view: ClusterView) -> Sentence | None:
-    cuts = blocked_links(view)
-    if not cuts:
+def _network_partitioned(view: ClusterView) -> Sentence | None:
+    blocked = blocked_links(view)
+    if not blocked:
         return None
     leader = _leader(view)
     if not is_partitioned(view):
-        return _cut_without_sides(view, leader, len(cuts))
-    met = len(reachable_voters(view, cuts, leader.node))
+        return _describe_partial_partition(view, leader, len(blocked))
+    reachable = len(reachable_voters(view, blocked, leader.node))
     others = [node for node in voters_of(view) if view.nodes[node].side != view.nodes[leader.node].side]
     tail = f"{listed(others)} cannot elect a leader or commit." if others else "All voters are on the leader's side."
     return (
-        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(met, 'voter')} "
+        f"Network partition. Leader {leader.node} (term {leader.term}) reaches {count(reachable, 'voter')} "
         f"and can commit. {tail}",
         "warn",
     )
 
 
-def _cut_without_sides(view: ClusterView, leader: NodeState, links: int) -> Sentence:
+def _describe_partial_partition(view: ClusterView, leader: NodeState, links: int) -> Sentence:
     what = f"{links} one-way links are blocked"
     if links == 1:
         ((source, target),) = blocked_links(view)
@@ -315,9 +315,9 @@ def _active_fault(view: ClusterView) -> Sentence | None:
 
 
 def _effect_of_newest_fault(view: ClusterView) -> str:
-    said = EFFECT_OF_FAULT.get(view.faults[max(view.faults)].fault.kind, "the fault stays active until healed")
+    effect = EFFECT_OF_FAULT.get(view.faults[max(view.faults)].fault.kind, "the fault stays active until healed")
     more = f" {len(view.faults)} faults are active." if len(view.faults) > 1 else ""
-    return f"{said[:1].upper()}{said[1:]}.{more}"
+    return f"{effect[:1].upper()}{effect[1:]}.{more}"
 
 
 def _catching_up(view: ClusterView) -> Sentence | None:
@@ -363,8 +363,8 @@ RULES: tuple[Callable[[ClusterView], Sentence | None], ...] = (
     _leaderless,
     _no_write_commits,
     _stale_leader,
-    _leader_troubled,
-    _network_cut,
+    _leader_impaired,
+    _network_partitioned,
     _nodes_paused,
     _nodes_down,
     _active_fault,
@@ -376,14 +376,14 @@ HINTS: dict[Callable[[ClusterView], Sentence | None], Hint] = {
     _no_write_commits: Hint("Press 2 for details.", "Type why for details.", looks=True),
     _too_few_voters: Hint("", "Type nodes to list the nodes, or restart all to restart those that are down."),
     _leaderless: Hint("", "Type why for details.", looks=True),
-    _network_cut: Hint("", "Type heal to end the partition."),
+    _network_partitioned: Hint("", "Type heal to end the partition."),
     _nodes_paused: Hint("", "Type heal to end the pause."),
     _nodes_down: Hint("Press r to restart.", "Type restart all to restart the nodes that are down."),
     _active_fault: Hint("Press H to heal.", "Type heal to end the fault."),
 }
 
 
-# ---- words -----------------------------------------------------------------------------------------------------------
+# ---- helpers ---------------------------------------------------------------------------------------------------------
 
 
 def _leader(view: ClusterView) -> NodeState:
@@ -396,8 +396,8 @@ def _describe_leader(view: ClusterView) -> str:
     """Describe the current leader and any stale leaders."""
     leader = current_leader(view)
     if leader is None:
-        asking = [node for node, state in states_of(view).items() if state == "candidate"]
-        return f"No leader{f': {listed(asking)} is requesting votes' if len(asking) == 1 else ''}."
+        candidates = [node for node, state in states_of(view).items() if state == "candidate"]
+        return f"No leader{f': {listed(candidates)} is requesting votes' if len(candidates) == 1 else ''}."
     node = leader.node
     term = leader.term
     if view.nodes[node].process == "paused":
@@ -406,8 +406,8 @@ def _describe_leader(view: ClusterView) -> str:
     if stale:
         unaware = f"{listed(stale)} {'has' if len(stale) == 1 else 'have'} not seen term {term} and cannot commit"
         return f"{listed([node, *stale])} {'both' if len(stale) == 1 else 'all'} act as leader: {unaware}."
-    met = len(reachable_voters(view, blocked_links(view), node))
-    return f"Leader {node} (term {term}) reaches {met} of {len(voters_of(view))} voters."
+    reachable = len(reachable_voters(view, blocked_links(view), node))
+    return f"Leader {node} (term {term}) reaches {reachable} of {len(voters_of(view))} voters."
 
 
 def _fault_tolerance(view: ClusterView) -> str:

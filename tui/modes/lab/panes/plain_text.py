@@ -29,7 +29,7 @@ _UNITS = {"ms": "millisecond", "s": "second", "min": "minute", "h": "hour"}
 _CLOCK = re.compile(r"\b(?:(\d+):)?(\d+):(\d\d)\b")
 _AMOUNT = re.compile(r"\b(\d+(?:\.\d+)?) ?(ms|s|min|h)\b")
 # Symbols and their spoken forms. Screen readers skip most of these symbols, and read the rest by name.
-_SIGNS = (
+_SPOKEN_SYMBOLS = (
     (re.compile(r"(?<!pace )(?<!at )\b(\d+)/(?=\d)"), r"\1 of "),
     (re.compile(r"(?:\bfault )?#(\d+)"), r"fault \1"),
     (re.compile(r"(\b(?:cut|partition)\b[^|]*?) ?\| ?"), r"\1 from "),
@@ -52,8 +52,8 @@ _SIGNS = (
 
 def plain(text: str) -> str:
     """Spell out symbols and units: `cut n1 | n2 for 3s` becomes `cut n1 from n2 for 3 seconds`."""
-    for sign, words in _SIGNS:
-        text = sign.sub(words, text)
+    for pattern, spoken in _SPOKEN_SYMBOLS:
+        text = pattern.sub(spoken, text)
     text = _CLOCK.sub(
         lambda found: f"{f'{int(found[1])} h ' if found[1] else ''}{int(found[2])} min {int(found[3])} s", text
     )
@@ -74,36 +74,36 @@ def describe_status(view: ClusterView) -> list[str]:
     running = sum(node.process == "up" for node in view.nodes.values())
     commit = max((node.state.commit for node in view.nodes.values() if node.state is not None), default=0)
     lines.append(f"{running} of {count(len(view.nodes), 'node')} running. The commit index is {commit}.")
-    return [plain(line) for line in [*lines, *_in_force(view), _verdict_sentence(view)]]
+    return [plain(line) for line in [*lines, *_active_fault_summary(view), _verdict_sentence(view)]]
 
 
-def _in_force(view: ClusterView) -> list[str]:
+def _active_fault_summary(view: ClusterView) -> list[str]:
     return [f"{count(len(view.faults), 'active fault')}. Type faults for details."] if view.faults else []
 
 
 def _verdict_sentence(view: ClusterView) -> str:
-    states = [light.state for light in view.lights.values()]
+    states = [check.state for check in view.lights.values()]
     if not states:
         return "No check results yet."
-    red = [
-        f"{display_check(light.light)}: {describe_check(light)}"
-        for light in view.lights.values()
-        if light.state == "violated"
+    failures = [
+        f"{display_check(check.light)}: {describe_check(check)}"
+        for check in view.lights.values()
+        if check.state == "violated"
     ]
-    if red:
-        return f"{len(red)} of {len(states)} checks failed. {' '.join(map(with_full_stop, red))}"
+    if failures:
+        return f"{len(failures)} of {len(states)} checks failed. {' '.join(map(with_full_stop, failures))}"
     unknown = states.count("unknown")
     return f"{unknown} of {len(states)} checks are inconclusive." if unknown else f"All {len(states)} checks pass."
 
 
 def reasons(view: ClusterView) -> list[str]:
     """Return the explanations of the WHY pane. Include rejected votes only while there is no leader."""
-    refused: list[why.Line] = []
+    rejections: list[why.Line] = []
     if current_leader(view) is not None:
-        refused = why.vote_rejections(view)
+        rejections = why.vote_rejections(view)
     elif view.reigns:
         view = replace(view, votes=tuple(vote for vote in view.votes if vote.at_us >= view.reigns[-1].ended_us))
-    return [plain(with_full_stop(text)) for block in why.blocks(view) if block != refused for text, _ in block]
+    return [plain(with_full_stop(text)) for block in why.blocks(view) if block != rejections for text, _ in block]
 
 
 def nodes(view: ClusterView) -> list[str]:
@@ -122,7 +122,7 @@ def node(view: ClusterView, name: NodeId) -> str:
         verb = "has been" if known.process in ("down", "paused") else "is"
         reason = f": {known.why}" if known.process == "down" and known.why else ""
         return f"{name} {verb} {process_cause(view, name) or 'starting'}{side}{voter}{reason}."
-    does = {
+    role_text = {
         "leader": f"is the leader in term {own.term}",
         "stale": f"is a stale leader from term {own.term}",
         "candidate": f"is a {state_name(known, state)} in term {own.term}",
@@ -133,18 +133,18 @@ def node(view: ClusterView, name: NodeId) -> str:
     more = [f"has committed up to entry {own.commit}"] if not voter else []
     more += [f"suspects {listed(suspects)}"] if suspects else []
     disk = disk_cause(view, name)
-    return f"{listed([f'{name} {does}{side}{voter}', *more])}.{f' Its {disk}.' if disk else ''}"
+    return f"{listed([f'{name} {role_text}{side}{voter}', *more])}.{f' Its {disk}.' if disk else ''}"
 
 
 def faults(view: ClusterView) -> list[str]:
     """List the active faults with the ids that `heal` accepts."""
     if not view.faults:
         return ["No active faults."]
-    told = []
-    for number, held in sorted(view.faults.items()):
-        left = f"{duration(remaining_us(view, held.fault))} left" if held.fault.until_us else "until healed"
-        told.append(plain(f"Fault {number}: {display_command(held.fault.text)}, {left}."))
-    return told
+    lines = []
+    for number, active in sorted(view.faults.items()):
+        left = f"{duration(remaining_us(view, active.fault))} left" if active.fault.until_us else "until healed"
+        lines.append(plain(f"Fault {number}: {display_command(active.fault.text)}, {left}."))
+    return lines
 
 
 def describe_events(view: ClusterView) -> list[str]:

@@ -20,6 +20,7 @@ SIDE_STYLES = ("side.a", "side.b", "side.c", "side.d")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the pulse line: the status and nodes of each partition side, then the metrics that fit."""
     states = states_of(view)
     spans: list[Span] = [(" ", "")]
     for number, (side, quorum) in enumerate(
@@ -84,22 +85,22 @@ def _facts(view: ClusterView, ui: UiState) -> list[list[list[Span]]]:
     threshold = view.lab.threshold if view.lab else 8.0
     arrow = "→" if not ui.ascii else ">"
     phi = f"{'φ' if not ui.ascii else 'phi'} {phi_text(tenths)}"
-    loud = "warn" if tenths >= 10 * threshold else "dim"
+    phi_style = "warn" if tenths >= 10 * threshold else "dim"
     return [
         [check_summary(view, ui)],
         [[(f"term {highest_term(view)}", "")]],
         [[(f"commit {commit} ", ""), (f"+{rate:.0f}/s", "dim")]],
-        [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, loud)], [(phi, loud)]],
+        [[(f"{phi} {observer}{arrow}{subject}" if tenths >= 10 else phi, phi_style)], [(phi, phi_style)]],
     ]
 
 
 def check_summary(view: ClusterView, ui: UiState) -> list[Span]:
     """Summarize the checks by their worst status: violated, unknown or passing."""
-    states = [light.state for light in view.lights.values()]
-    red = states.count("violated")
+    states = [check.state for check in view.lights.values()]
+    violated = states.count("violated")
     unknown = states.count("unknown")
-    if red:
-        return [(f"{'✖' if not ui.ascii else 'x'} {red} VIOLATED", "badge.bad")]
+    if violated:
+        return [(f"{'✖' if not ui.ascii else 'x'} {violated} VIOLATED", "badge.bad")]
     if unknown:
         return [(f"? {unknown}/{len(states)} checks unknown", "warn")]
     if not states:

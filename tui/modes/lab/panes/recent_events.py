@@ -46,11 +46,11 @@ def _gap_or_overlap(view: ClusterView, old: LeaderTerm, new: LeaderTerm) -> list
                     f"{old.node} resumed and stepped down: {old.why}",
                 )
             ]
-        took = _time_in_lab(view, new.began_us, old.resigned_us)
+        overlap = _time_in_lab(view, new.began_us, old.resigned_us)
         return [
             (
                 old.resigned_us,
-                f"{new.node} and {old.node} were both leader for {took}",
+                f"{new.node} and {old.node} were both leader for {overlap}",
                 f"{old.node} stepped down: {old.why}",
             )
         ]

@@ -1,6 +1,6 @@
 """The title row of the lab screens: mode, clock, fault count, status badges and tabs.
 
-Parts are dropped from the least important up, and a less important part never replaces a dropped one.
+In a narrow row, parts are placed in order of priority. Once one does not fit, all less important parts are dropped.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from tui.widgets.tabs import tab_spans, waiting_badge
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Return the title row: the status parts that fit on the left, and the tabs on the right."""
     left = [(" ", ""), ("╱╱ " if not ui.ascii else "// ", "accent")]
     right = tab_spans(ui, width)
     between = " │ " if not ui.ascii else " | "
@@ -26,7 +27,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit([[*left, (" " * gap, ""), *right]], width, height)
 
 
-# (priority: lower numbers are placed first; place; its forms, the longest first)
+# (priority, position from the left, alternative texts from longest to shortest). Lower priority numbers are kept first.
 Part = tuple[int, int, *tuple[list[Span], ...]]
 ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
 
@@ -34,11 +35,11 @@ ESSENTIAL_PRIORITY = 3  # parts up to this priority are essential
 def _fitting(parts: list[Part], free: int, between: int) -> list[tuple[int, list[Span]]]:
     """Return (place, spans) for the parts that fit. A long form never displaces an essential part."""
     ordered = [(part[0], part[1], part[2:]) for part in sorted(parts, key=lambda part: part[0])]
-    owed = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
+    reserved = sum(between + width_of(forms[-1]) for priority, _, forms in ordered if priority <= ESSENTIAL_PRIORITY)
     shown: list[tuple[int, list[Span]]] = []
     for priority, place, forms in ordered:
-        owed -= between + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
-        form = next((form for form in forms if between + width_of(form) + owed <= free), forms[-1])
+        reserved -= between + width_of(forms[-1]) if priority <= ESSENTIAL_PRIORITY else 0
+        form = next((form for form in forms if between + width_of(form) + reserved <= free), forms[-1])
         if between + width_of(form) > free:
             break
         shown.append((place, form))
@@ -59,8 +60,10 @@ def _parts(view: ClusterView, ui: UiState) -> list[Part]:
         parts += [] if ui.presenting else [(6, 1, [(f"seed {lab.seed}", "dim")])]
         parts.append((7, 6, [(lab.profile, "dim")]))
         if lab.mistakes:
-            said = count(len(lab.mistakes), "bug")
-            parts.append((2, 7, [("injected bug: " + ", ".join(lab.mistakes), "badge.bad")], [(said, "badge.bad")]))
+            bug_count = count(len(lab.mistakes), "bug")
+            parts.append(
+                (2, 7, [("injected bug: " + ", ".join(lab.mistakes), "badge.bad")], [(bug_count, "badge.bad")])
+            )
     if view.plan.pace < 1:
         pace = pace_text(view.plan.pace)
         parts.append((1, 1, [(f"PACE {pace}", "badge.warn")], [(pace, "badge.warn")]))
@@ -80,8 +83,10 @@ def _mode(view: ClusterView, ui: UiState) -> list[Span]:
     at = f"t+{clock(view.now_us, zero)}"
     if ui.mode == "REPLAY":  # show the playback state first, then the recorded lab's state
         speed = f" {ui.speed:g}×" if not ui.ascii else f" {ui.speed:g}x"
-        then = ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
-        return [("REPLAY", "badge"), (f" {at}{' paused' if ui.paused else speed}", ""), (then, "warn")]
+        lab_status = (
+            ", lab stopped" if view.closed else f", frozen {_whole_seconds(view.stood_us)}" if view.frozen else ""
+        )
+        return [("REPLAY", "badge"), (f" {at}{' paused' if ui.paused else speed}", ""), (lab_status, "warn")]
     if view.closed:
         return [("STOPPED", "badge.bad"), (f" {at}", "")]
     if view.frozen:

@@ -29,7 +29,7 @@ from tui.widgets.drawing.spans import count, duration, fit, listed, whole_paragr
 
 # Older vote rejections are no longer relevant.
 REFUSAL_AGE_MAX_US = 60_000_000
-REFUSALS_MAX = 6
+REJECTIONS_MAX = 6
 Line = tuple[str, str]  # text, style
 
 
@@ -47,26 +47,26 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def blocks(view: ClusterView) -> list[list[Line]]:
     """Return a block (a question and its answers) per problem, or a healthy status, then the rejected votes."""
-    troubles = [
+    problems = [
         block
         for block in (leadership(view), stale_leaders(view), *(commitment(view) or [lagging_followers(view)]))
         if block
     ]
-    refused = vote_rejections(view)
-    first = troubles or [[(_all_well(view, refused=bool(refused)), "good")]]
-    return [*first, refused] if refused else first
+    rejections = vote_rejections(view)
+    first = problems or [[(_describe_healthy(view, refused=bool(rejections)), "good")]]
+    return [*first, rejections] if rejections else first
 
 
-def _all_well(view: ClusterView, *, refused: bool) -> str:
+def _describe_healthy(view: ClusterView, *, refused: bool) -> str:
     leader = current_leader(view)
     assert leader is not None, "without a leader there is a block to show"
     voters = voters_of(view)
-    fine = [v for v in voters if not process_cause(view, v)]
+    running = [v for v in voters if not process_cause(view, v)]
     waiting = leader.last_index - leader.commit
     coming = f" ({waiting} more in flight)" if waiting > 0 else ""
     ending = "." if refused else ". No votes were rejected in the last minute."
     return (
-        f"No problems: {leader.node} is the leader in term {leader.term}, {len(fine)} of {len(voters)} voters "
+        f"No problems: {leader.node} is the leader in term {leader.term}, {len(running)} of {len(voters)} voters "
         f"are running, and the commit index is {leader.commit}{coming}{ending}"
     )
 
@@ -77,30 +77,35 @@ def _all_well(view: ClusterView, *, refused: bool) -> str:
 def leadership(view: ClusterView) -> list[Line]:
     """Explain why there is no working leader, or return [] if the leader has quorum contact."""
     leader = current_leader(view)
-    cuts = blocked_links(view)
+    blocked = blocked_links(view)
     if leader is not None and has_quorum_contact(view, leader):
         return []
     lines: list[Line] = [(_question(view, leader), "bad")]
-    lines += [(text, "") for text in _voters_out_of_action(view)]
-    best = largest_voter_group(view, cuts)
+    lines += [(text, "") for text in _unavailable_voters(view)]
+    group = largest_voter_group(view, blocked)
     quorum = quorum_size(view)
     total = len(voters_of(view))
-    if len(best) < quorum:
-        lines.append((_short_of_quorum(view, best, quorum, total), "bad"))
+    if len(group) < quorum:
+        lines.append((_short_of_quorum(view, group, quorum, total), "bad"))
         return lines
-    storing = [voter for voter in best if can_store(view, voter)]
+    storing = [voter for voter in group if can_store(view, voter)]
     if len(storing) < quorum:
         who = f"only {listed(storing)} can write to disk" if storing else "no reachable voter can write to disk"
         lines.append((f"Votes must be persisted, but {who}, and {quorum} of {total} are needed.", "bad"))
         return lines
-    names = listed(best)
-    if leader is not None and leader.node not in best:
+    names = listed(group)
+    if leader is not None and leader.node not in group:
         lines.append(
-            (f"{names} form a quorum ({len(best)} of {total}) and will elect a leader after an election timeout.", "")
+            (
+                f"{names} form a quorum ({len(group)} of {total}) and will elect a leader after an election timeout.",
+                "",
+            )
         )
     else:
-        lines.append((f"{names} can elect a leader: {len(best)} of {total} voters are connected, {quorum} needed.", ""))
-    lines += _campaign(view, best)
+        lines.append(
+            (f"{names} can elect a leader: {len(group)} of {total} voters are connected, {quorum} needed.", "")
+        )
+    lines += _campaign(view, group)
     return lines
 
 
@@ -110,18 +115,18 @@ def _question(view: ClusterView, leader: NodeState | None) -> str:
         return f"Why is there no leader yet? The lab started {duration(since)} ago."
     if leader is None:
         ended = view.reigns[-1].ended_us
-        told = (
+        detail = (
             f"The last leader was lost {duration(view.now_us - ended)} ago."
             if ended
             else "No node reports the leader role."
         )
-        return f"Why is there no leader? {told}"
+        return f"Why is there no leader? {detail}"
     process = view.nodes[leader.node].process
     state = "is paused" if process == "paused" else "has lost contact with a quorum"
     return f"Why is there no working leader? Leader {leader.node} (term {leader.term}) {state}."
 
 
-def _voters_out_of_action(view: ClusterView) -> list[str]:
+def _unavailable_voters(view: ClusterView) -> list[str]:
     """Describe the voters whose process or disk keeps them from voting."""
     voters = voters_of(view)
     if all(view.nodes[v].process == "starting" for v in voters):
@@ -136,37 +141,33 @@ def _voters_out_of_action(view: ClusterView) -> list[str]:
     return [listed(texts, 8) + "."] if texts else []
 
 
-def _short_of_quorum(view: ClusterView, best: list[NodeId], quorum: int, total: int) -> str:
+def _short_of_quorum(view: ClusterView, group: list[NodeId], quorum: int, total: int) -> str:
     needed = f"{quorum} of {total} are needed"
-    if not best:
+    if not group:
         return f"No voter is running yet; {needed}." if not view.reigns else f"No voter is running; {needed}."
     if is_partitioned(view):
         sides = []
         for side, members in enumerate(view.sides):
-            here = [v for v in voters_of(view) if v in members and is_running(view.nodes[v])]
-            sides.append(f"{len(here)} on side {side_letter(side)}")
+            running = [v for v in voters_of(view) if v in members and is_running(view.nodes[v])]
+            sides.append(f"{len(running)} on side {side_letter(side)}")
         return f"No side has a quorum. Running voters: {listed(sides)}; {needed}."
-    if len(best) == 1:
-        return f"{best[0]} reaches no other running voter, and {needed}: no candidate can win."
-    return f"At most {count(len(best), 'voter')} are connected ({listed(best)}), and {needed}: no candidate can win."
+    if len(group) == 1:
+        return f"{group[0]} reaches no other running voter, and {needed}: no candidate can win."
+    return f"At most {count(len(group), 'voter')} are connected ({listed(group)}), and {needed}: no candidate can win."
 
 
-def _campaign(view: ClusterView, best: list[NodeId]) -> list[Line]:
+def _campaign(view: ClusterView, group: list[NodeId]) -> list[Line]:
     """Describe the candidates and their votes, or the next election timeout."""
-    states = [view.nodes[v].state for v in best]
-    asking = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
+    states = [view.nodes[v].state for v in group]
+    candidates = [s for s in states if s is not None and s.role in ("candidate", "precandidate")]
     lines: list[Line] = []
-    for state in asking:
+    for state in candidates:
         term = state.term + (state.role == "precandidate")
-        asks = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
-        lines.append(
-            (
-                f"{state.node} {asks} for term {term}{_answers(view, state.node, term, state.role == 'precandidate')}.",
-                "candidate",
-            )
-        )
+        activity = "is requesting pre-votes" if state.role == "precandidate" else "is a candidate"
+        votes = _answers(view, state.node, term, state.role == "precandidate")
+        lines.append((f"{state.node} {activity} for term {term}{votes}.", "candidate"))
     waiting = [s for s in states if s is not None and s.role == "follower" and s.election_in_us >= 0]
-    if not asking and waiting:
+    if not candidates and waiting:
         first = min(waiting, key=lambda s: s.election_in_us)
         timeout = duration(first.election_in_us)
         lines.append((f"No candidate yet: {first.node}'s election timeout expires first, in {timeout}.", "dim"))
@@ -191,11 +192,11 @@ def stale_leaders(view: ClusterView) -> list[Line]:
     stale = [s for s in states if s.role == "leader" and leader is not None and s.term < leader.term]
     if not stale:
         return []
-    cuts = blocked_links(view)
+    blocked = blocked_links(view)
     quorum = quorum_size(view)
     lines: list[Line] = [("Which leaders are stale?", "stale")]
     for state in stale:
-        reached = len(reachable_voters(view, cuts, state.node))
+        reached = len(reachable_voters(view, blocked, state.node))
         text = f"{state.node} (term {state.term}) reaches {count(reached, 'voter')} including itself and needs {quorum}"
         outlook = "It cannot commit." if reached < quorum else "It will see the newer term and step down."
         lines.append((f"{text}. {outlook}", ""))
@@ -221,7 +222,7 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     entry = leader.commit + 1
     if leader.last_index < entry:
         return []
-    cuts = blocked_links(view)
+    blocked = blocked_links(view)
     quorum = quorum_size(view)
     own_disk = disk_cause(view, leader.node)
     have = [leader.node] if not own_disk else []
@@ -232,8 +233,8 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
         else:
             lacking.append(peer)
     links = faulty_links(view)
-    blamed = [(peer.node, lag_cause(view, links, leader, peer)) for peer in lacking]
-    healthy = [node for node, cause in blamed if not cause]
+    causes_by_node = [(peer.node, lag_cause(view, links, leader, peer)) for peer in lacking]
+    healthy = [node for node, cause in causes_by_node if not cause]
     if len(have) + len(healthy) >= quorum and has_quorum_contact(view, leader):
         return []  # the entry is in flight and will commit
     waiting = leader.last_index - leader.commit
@@ -243,10 +244,10 @@ def _why_uncommitted(view: ClusterView, leader: NodeState) -> list[Line]:
     lines.append((f"It needs {quorum} of {len(voters_of(view))} voters; {held}.", ""))
     if own_disk:
         lines.append((f"{leader.node}'s own {own_disk}, so its copy does not count.", "bad"))
-    for cause, nodes in _grouped(blamed).items():
+    for cause, nodes in _grouped(causes_by_node).items():
         lines.append((f"{listed(nodes)}: {cause or 'sent, not yet acknowledged'}.", ""))
-    if len(reachable_voters(view, cuts, leader.node)) < quorum:
-        lines.append((_fate_of_entry(view, leader, cuts), "bad"))
+    if len(reachable_voters(view, blocked, leader.node)) < quorum:
+        lines.append((_describe_entry_outlook(view, leader, blocked), "bad"))
     return lines
 
 
@@ -267,16 +268,16 @@ def lagging_followers(view: ClusterView) -> list[Line]:
     return [(question, "warn"), *lines, (kept, "good")]
 
 
-def _grouped(blamed: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
+def _grouped(causes_by_node: list[tuple[NodeId, str]]) -> dict[str, list[NodeId]]:
     """Group nodes by cause."""
     groups: dict[str, list[NodeId]] = {}
-    for node, cause in blamed:
+    for node, cause in causes_by_node:
         groups.setdefault(cause, []).append(node)
     return groups
 
 
-def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId, NodeId], int]) -> str:
-    can = len(reachable_voters(view, cuts, leader.node))
+def _describe_entry_outlook(view: ClusterView, leader: NodeState, blocked: dict[tuple[NodeId, NodeId], int]) -> str:
+    reachable = len(reachable_voters(view, blocked, leader.node))
     if leader.term < highest_term(view):
         newer = current_leader(view)
         by = (
@@ -285,34 +286,37 @@ def _fate_of_entry(view: ClusterView, leader: NodeState, cuts: dict[tuple[NodeId
             else ""
         )
         return (
-            f"{leader.node} reaches {count(can, 'voter')}{by}. {leader.node}'s uncommitted entries will be overwritten."
+            f"{leader.node} reaches {count(reachable, 'voter')}{by}. "
+            f"{leader.node}'s uncommitted entries will be overwritten."
         )
-    return f"{leader.node} reaches {can} of the {quorum_size(view)} voters it needs. The entry is pending, not lost."
+    return (
+        f"{leader.node} reaches {reachable} of the {quorum_size(view)} voters it needs. The entry is pending, not lost."
+    )
 
 
-# ---- why was this vote refused ------------------------------------------------------------------------------------
+# ---- why was this vote rejected -----------------------------------------------------------------------------------
 
 
 def vote_rejections(view: ClusterView) -> list[Line]:
     """List the newest vote rejections, one line per candidate, term and reason."""
-    told: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
+    grouped: dict[tuple[NodeId, int, bool, VoteReason | str], list[VoteGiven]] = {}
     for vote in view.votes:
         if not vote.granted and view.now_us - vote.at_us <= REFUSAL_AGE_MAX_US:
             reason = vote.reason if vote.cause is None else replace(vote.cause, age_ms=0)
-            told.setdefault((vote.candidate, vote.term, vote.pre, reason), []).append(vote)
-    if not told:
+            grouped.setdefault((vote.candidate, vote.term, vote.pre, reason), []).append(vote)
+    if not grouped:
         return []
-    newest = sorted(told.values(), key=lambda votes: -votes[-1].at_us)
+    newest = sorted(grouped.values(), key=lambda votes: -votes[-1].at_us)
     lines: list[Line] = [("Why were votes rejected?", "title")]
-    return lines + [(_refusal(view, votes), "") for votes in newest[:REFUSALS_MAX]]
+    return lines + [(_refusal(view, votes), "") for votes in newest[:REJECTIONS_MAX]]
 
 
 def _refusal(view: ClusterView, votes: list[VoteGiven]) -> str:
     vote = votes[-1]
-    asked = "pre-vote" if vote.pre else "vote"
+    vote_kind = "pre-vote" if vote.pre else "vote"
     voters = list(dict.fromkeys(other.node for other in votes))
     again = f", {len(votes)} times" if len(votes) > len(voters) else ""
     age = duration(view.now_us - vote.at_us)
     reason = vote.reason or "no reason given"
-    request = f"{vote.candidate}'s {asked} request for term {vote.term}"
+    request = f"{vote.candidate}'s {vote_kind} request for term {vote.term}"
     return f"{age} ago{again}: {listed(voters)} rejected {request}: “{reason}”"

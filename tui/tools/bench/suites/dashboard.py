@@ -59,48 +59,49 @@ THINK_S = (0.15, 0.45)
 # Performance targets. FEW applies up to FEW_NODES nodes, and MANY above that.
 LEADER_MS = 1_500.0
 READY_MS = 3_000.0
-FRONT_PERCENT_FEW = 10.0
-FRONT_PERCENT_MANY = 25.0
-FRONT_PERCENT_KEY_HELD = 15.0
+UI_CPU_PERCENT_FEW = 10.0
+UI_CPU_PERCENT_MANY = 25.0
+UI_CPU_PERCENT_KEY_HELD = 15.0
 KEY_P50_MS = 60.0
 KEY_P99_MS = 150.0
 FEW_NODES = 5
 
 
 def measure(
-    tell: Progress, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
+    progress: Progress, *, nodes: int, voters: int, size: tuple[int, int], for_us: Micros, starts: int, presses: int
 ) -> Report:
     """Time `starts` startups, then measure CPU use and input latency on the last dashboard."""
     if voters > nodes:
         raise UsageError(f"--voters {voters} exceeds --nodes {nodes}")
     startups: list[StartupTimes] = []
     for number in range(1, starts):
-        pilot, start = _start_dashboard(tell, number, nodes, voters, size)
+        pilot, start = _start_dashboard(progress, number, nodes, voters, size)
         startups.append(start)
         pilot.quit()
-    pilot, start = _start_dashboard(tell, starts, nodes, voters, size)
+    pilot, start = _start_dashboard(progress, starts, nodes, voters, size)
     startups.append(start)
     try:
         processes = DashboardProcesses(pilot.terminal.pid)
-        cpu = _measure_cpu(tell, pilot, processes, for_us / SECOND)
+        cpu = _measure_cpu(progress, pilot, processes, for_us / SECOND)
         before = processes.usage()
-        keys = _measure_keys(tell, pilot, nodes, presses)
+        keys = _measure_keys(progress, pilot, nodes, presses)
         if keys:
             cpu["keys"] = percent(before, processes.usage())
     finally:
         pilot.quit()
     if nodes <= FEW_NODES:
-        tell("message timeline (screen 4)")
-        of_time, keys_there = measure_time_screen(nodes, size, for_us / SECOND, presses)
-        cpu = {**cpu, **of_time}
-        keys = {**keys, **keys_there}
+        progress("message timeline (screen 4)")
+        timeline_cpu, timeline_keys = measure_time_screen(nodes, size, for_us / SECOND, presses)
+        cpu = {**cpu, **timeline_cpu}
+        keys = {**keys, **timeline_keys}
     return _report(nodes, voters, size, startups, cpu, keys)
 
 
 def _start_dashboard(
-    tell: Progress, number: int, nodes: int, voters: int, size: tuple[int, int]
+    progress: Progress, number: int, nodes: int, voters: int, size: tuple[int, int]
 ) -> tuple[Pilot, StartupTimes]:
-    tell(f"start {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
+    """Start a dashboard in a pseudo-terminal. Return the `Pilot` that drives it, and its startup times."""
+    progress(f"start {number}: {nodes} nodes, {voters} voters, {size[0]}x{size[1]}")
     pilot = Pilot(nodes, voters, *size)
     return pilot, pilot.start()
 
@@ -109,12 +110,12 @@ def _start_dashboard(
 
 
 def _measure_cpu(
-    tell: Progress, pilot: Pilot, processes: DashboardProcesses, for_s: float
+    progress: Progress, pilot: Pilot, processes: DashboardProcesses, for_s: float
 ) -> dict[str, dict[str, float]]:
     """Measure each screen's CPU use by role, in percent of a core, and its terminal output rate."""
-    found: dict[str, dict[str, float]] = {}
+    results: dict[str, dict[str, float]] = {}
     for digit, name in (*list(SCREENS.items())[1:], ("1", "live")):
-        tell(f"CPU on screen {digit} for {for_s:g} s")
+        progress(f"CPU on screen {digit} for {for_s:g} s")
         if pilot.press(digit, _on_screen(digit)) is None:
             raise EnvironmentFailed(f"screen {digit} did not appear within {EFFECT_WITHIN_S:g} s")
         pilot.terminal.read_for(SETTLE_S)
@@ -123,8 +124,8 @@ def _measure_cpu(
         pilot.terminal.read_for(for_s)
         after = processes.usage()
         written = (pilot.terminal.received_bytes - bytes_before) / 1_000 / (after.at_s - before.at_s)
-        found[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
-    return {name: found[name] for name in sorted(found)}
+        results[f"{digit} {name}"] = {**percent(before, after), "kB_per_s": round(written, 1)}
+    return {name: results[name] for name in sorted(results)}
 
 
 def _on_screen(digit: str) -> ScreenCondition:
@@ -135,24 +136,24 @@ def _on_screen(digit: str) -> ScreenCondition:
 # ---- keys ---------------------------------------------------------------------------------------------------------
 
 
-def _measure_keys(tell: Progress, pilot: Pilot, nodes: int, presses: int) -> Latencies:
+def _measure_keys(progress: Progress, pilot: Pilot, nodes: int, presses: int) -> Latencies:
     """Measure the latency of each key `presses` times. The live screen must be showing."""
-    found: Latencies = {}
+    results: Latencies = {}
     rng = random.Random(presses)
     for number in range(presses):
         if number % 10 == 0:
-            tell(f"input latency: round {number + 1} of {presses}")
-        for name, keys, sight in _key_presses(selected_node(pilot.terminal.current_screen()), nodes, number):
-            found.setdefault(name, []).append(pilot.press(keys, sight))
+            progress(f"input latency: round {number + 1} of {presses}")
+        for name, keys, expected in _key_presses(selected_node(pilot.terminal.current_screen()), nodes, number):
+            results.setdefault(name, []).append(pilot.press(keys, expected))
             pilot.terminal.read_for(rng.uniform(*THINK_S))
-    return found
+    return results
 
 
-def _key_presses(here: str, nodes: int, number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
-    """Yield (label, keys, expected effect) for one round on node `here`. The next press undoes each fault."""
+def _key_presses(selected: str, nodes: int, number: int) -> Iterator[tuple[str, str, ScreenCondition]]:
+    """Yield (label, keys, expected effect) for one round on node `selected`. The next press undoes each fault."""
     down = number // max(1, nodes - 1) % 2 == 0  # move down the table, then back up
     if nodes > 1:
-        yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", here)
+        yield "screen: cursor", "j" if down else "J", lambda now: selected_node(now) not in ("", selected)
     yield "screen: raft", "2", _on_screen("2")
     yield "screen: live", "1", _on_screen("1")
     yield "screen: prompt", "g", lambda now: "for how long?" in _last_rows(now)
@@ -199,8 +200,9 @@ def _report(
 
 
 def _summary(values: list[float | None]) -> Summary:
-    late = sum(value is None for value in values)
-    return summarise([1_000 * EFFECT_WITHIN_S if value is None else value for value in values], late)
+    """Summarize latencies in ms. None is a timeout, which counts as the full timeout duration."""
+    timeouts = sum(value is None for value in values)
+    return summarise([1_000 * EFFECT_WITHIN_S if value is None else value for value in values], timeouts)
 
 
 def _lines(start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencies: dict[str, Summary]) -> Iterator[str]:
@@ -211,7 +213,7 @@ def _lines(start: dict[str, Summary], cpu: dict[str, dict[str, float]], latencie
     columns = (*ROLES, "bench", "others", "kB_per_s")
     yield from table(
         ("screen", *(_COLUMN_LABELS.get(column, column) for column in columns)),
-        [(name, *(_shown(of.get(column)) for column in columns)) for name, of in cpu.items()],
+        [(name, *(_shown(by_role.get(column)) for column in columns)) for name, by_role in cpu.items()],
     )
     if latencies:
         yield "Input latency (key press to visible effect), ms"
@@ -241,13 +243,13 @@ def _targets(
     if few:
         yield Target("first leader on screen, median", LEADER_MS, start["leader_ms"].p50, "ms")
     yield Target("all nodes up and a leader on screen, median", READY_MS, start["ready_ms"].p50, "ms")
-    limit = FRONT_PERCENT_FEW if few else FRONT_PERCENT_MANY
-    for screen, of in cpu.items():
+    limit = UI_CPU_PERCENT_FEW if few else UI_CPU_PERCENT_MANY
+    for screen, by_role in cpu.items():
         if screen != "keys":
             yield Target(
                 f"dashboard process on screen {screen}",
-                FRONT_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
-                of["front"],
+                UI_CPU_PERCENT_KEY_HELD if screen == KEY_HELD else limit,
+                by_role["front"],
                 "%",
             )
     for name in (name for name in latencies if name.startswith("all ")):

@@ -103,9 +103,9 @@ def _command_text(fault: FaultBegan, room: int) -> str:
 def _details(view: ClusterView, number: int, width: int) -> list[Row]:
     """Describe the selected fault: its targets, the command as entered, and how it ends."""
     fault = view.faults[number].fault
-    asked = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
-    whom = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
-    text = f"{whom}{asked}. {_how_it_ends(view, fault)}"
+    entered_as = f", entered as “{fault.asked}”" if display_command(fault.asked) != display_command(fault.text) else ""
+    affected = f"Affects {' '.join(fault.targets)}" if fault.targets else "Affects no specific node"
+    text = f"{affected}{entered_as}. {_how_it_ends(view, fault)}"
     return wrapped(text, width, "dim", lead="        ", lines_max=DETAIL_ROWS_MAX)
 
 
@@ -137,5 +137,5 @@ def _past_row(view: ClusterView, ui: UiState, past: PastFault, width: int) -> Ro
     # Truncate the command rather than the outcome: the fault id leads to the full command.
     room = max(8, width - 8 - max(PAST_TAIL_CELLS, len(tail + residue)))
     text = _command_text(fault, room)
-    sign = plain if ui.ascii else shape
-    return ((f" #{fault.id:<4}{sign} {text.ljust(room)}{tail}", "dim"), (residue, "warn"))
+    glyph = plain if ui.ascii else shape
+    return ((f" #{fault.id:<4}{glyph} {text.ljust(room)}{tail}", "dim"), (residue, "warn"))

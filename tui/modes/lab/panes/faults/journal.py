@@ -18,40 +18,40 @@ NAMES_MAX = 6
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return a heading, the events around the selected one, and the response to the last command."""
-    answer = _answer(view, width) if height >= 6 else []
+    response = _last_response(view, width) if height >= 6 else []
     heading = 1 if height >= 4 else 0
-    room = height - len(answer)
+    room = height - len(response)
     room -= heading
-    folds = filtered_lines(view, ui)
-    below, body = _rows_around(folds, selected_index(folds, ui), view, ui, width, room) if folds else (0, [])
+    groups = filtered_lines(view, ui)
+    below, body = _rows_around(groups, selected_index(groups, ui), view, ui, width, room) if groups else (0, [])
     if not body:
         nothing = f"No events match “{ui.filter}”." if view.log and ui.filter.split() else "No events yet."
         body = [((f" {nothing}", "dim"),)]
-    head = [_heading(view, ui, below, len(folds), width)] if heading else []
-    return fit([*head, *body, *answer], width, height, ascii=ui.ascii)
+    head = [_heading(view, ui, below, len(groups), width)] if heading else []
+    return fit([*head, *body, *response], width, height, ascii=ui.ascii)
 
 
 def _rows_around(
-    folds: Sequence[LineGroup], here: int, view: ClusterView, ui: UiState, width: int, room: int
+    groups: Sequence[LineGroup], selected: int, view: ClusterView, ui: UiState, width: int, room: int
 ) -> tuple[int, list[Row]]:
-    """Return the number of entries hidden below, and the rows centred on entry `here`."""
+    """Return the number of entries hidden below, and the rows centred on entry `selected`."""
     zero = view.lab.at_us if view.lab is not None else 0
-    entry = _entry(folds[here], zero, width)
+    entry = _entry(groups[selected], zero, width)
     middle = entry if ui.follow else _with_cursor(entry)
     before: list[Row] = []
     after: list[Row] = []
-    low = here
-    high = here + 1
-    while len(before) + len(middle) + len(after) < room and (low > 0 or high < len(folds)):
-        if high < len(folds) and (len(after) < len(before) or low == 0):
-            after += _entry(folds[high], zero, width)
+    low = selected
+    high = selected + 1
+    while len(before) + len(middle) + len(after) < room and (low > 0 or high < len(groups)):
+        if high < len(groups) and (len(after) < len(before) or low == 0):
+            after += _entry(groups[high], zero, width)
             high += 1
         else:
             low -= 1
-            before[:0] = _entry(folds[low], zero, width)
-    over = max(0, len(before) + len(middle) + len(after) - room)
-    above = min(over, len(before))
-    return len(folds) - high, [*_without_end_of_first(before, above), *middle, *after][: max(0, room)]
+            before[:0] = _entry(groups[low], zero, width)
+    overflow = max(0, len(before) + len(middle) + len(after) - room)
+    above = min(overflow, len(before))
+    return len(groups) - high, [*_without_end_of_first(before, above), *middle, *after][: max(0, room)]
 
 
 def _without_end_of_first(rows: list[Row], missing: int) -> list[Row]:
@@ -71,16 +71,16 @@ def _with_cursor(entry: Sequence[Row]) -> list[Row]:
     return [tuple((text, f"{style}+cursor" if style else "cursor") for text, style in row) for row in rows]
 
 
-def _entry(fold: LineGroup, zero: int, width: int) -> list[Row]:
-    style = KIND_STYLES.get(fold.kind, "dim")
-    lead = f"{clock(fold.first_us, zero)} {fold.who or '–':<6} "
+def _entry(group: LineGroup, zero: int, width: int) -> list[Row]:
+    style = KIND_STYLES.get(group.kind, "dim")
+    lead = f"{clock(group.first_us, zero)} {group.who or '–':<6} "
     edge = (" ", "")
-    kind = f"{display_tag(fold.kind):<8}"
-    whole = fold.text + fold.tail
+    kind = f"{display_tag(group.kind):<8}"
+    whole = group.text + group.tail
     room = width - 1 - len(lead) - len(kind)
     if room < 20:
         return [clip((edge, (lead, "dim"), (kind, style), (whole, "")), width)]
-    names = _other_speakers(fold)
+    names = _other_reporters(group)
     if len(whole) + len(names) <= room:  # name the other nodes only if that needs no extra row
         whole += names
     text = wrapped(whole, room, "bad" if style == "bad" else "", lines_max=LINES_PER_ENTRY_MAX)
@@ -89,28 +89,28 @@ def _entry(fold: LineGroup, zero: int, width: int) -> list[Row]:
     return [first, *(((blank, ""), row[1]) for row in text[1:])]
 
 
-def _other_speakers(fold: LineGroup) -> str:
-    return f" (also {listed(fold.nodes[1:], NAMES_MAX)})" if len(fold.nodes) > 1 else ""
+def _other_reporters(group: LineGroup) -> str:
+    return f" (also {listed(group.nodes[1:], NAMES_MAX)})" if len(group.nodes) > 1 else ""
 
 
 def _heading(view: ClusterView, ui: UiState, below: int, entries: int, width: int) -> Row:
     """Return the event count, shortened if necessary to leave room for the filter and the count of newer entries."""
-    told: Row = ()
+    notices: Row = ()
     if ui.filter.split():
-        told += ((f" · filter “{ui.filter}”", "warn"),)
+        notices += ((f" · filter “{ui.filter}”", "warn"),)
     if below:
-        told += ((f" · {count(below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
+        notices += ((f" · {count(below, 'newer entry', 'newer entries')} below: ", "warn"), ("end", "key"))
     texts = [count(view.log_total, "event")]
     if view.log_total > len(view.log):
         kept = f"{texts[0]}, {grouped(len(view.log))} retained"
         texts += [kept, f"{kept} (recent and key events)"]
     if not ui.filter.split() and entries < len(view.log):
         texts.append(f"{texts[-1]}, similar events grouped")
-    room = width - 1 - width_of(told)
-    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= room), texts[0]), "axis"), *told
+    room = width - 1 - width_of(notices)
+    return (" ", ""), (next((text for text in reversed(texts) if len(text) <= room), texts[0]), "axis"), *notices
 
 
-def _answer(view: ClusterView, width: int) -> list[Row]:
+def _last_response(view: ClusterView, width: int) -> list[Row]:
     if not view.last_command:
         return []
     style = "good" if view.last_ok else "bad"

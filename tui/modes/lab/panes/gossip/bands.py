@@ -19,7 +19,7 @@ from tui.widgets.drawing.spans import count, fit, listed, wrapped
 from tui.widgets.log_cells import TERM_STYLES
 
 LETTERS = "abcdefghijklmnopqrstuvwxyz"
-LEAD = 7
+LEAD = 7  # width of the row label, in cells
 
 
 class Band(NamedTuple):
@@ -48,28 +48,29 @@ def _live_set(view: ClusterView, name: NodeId) -> tuple[NodeId, ...]:
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return each node's band letter, then a description of each band."""
-    found = bands(view)
-    if not found:
+    all_bands = bands(view)
+    if not all_bands:
         return fit([[("No node is reporting its membership view.", "dim")]], width, height, ascii=ui.ascii)
-    letter = {name: LETTERS[min(place, 25)] for place, band in enumerate(found) for name in band.members}
-    verdict = "good" if len(found) == 1 else "warn"
-    text = "the same live set" if len(found) == 1 else f"{len(found)} different live sets"
+    letter = {name: LETTERS[min(place, 25)] for place, band in enumerate(all_bands) for name in band.members}
+    verdict = "good" if len(all_bands) == 1 else "warn"
+    text = "the same live set" if len(all_bands) == 1 else f"{len(all_bands)} different live sets"
     drawn: list[Iterable[Span]] = [
         *wrapped(f"{count(len(letter), 'node reports', 'nodes report')} {text}", width, verdict, lines_max=2)
     ]
     if height >= 5:
         drawn += _strip(view, ui, letter, width)
     everyone = set(view.nodes)
-    for place, band in enumerate(found):
+    for place, band in enumerate(all_bands):
         drawn += _band(LETTERS[min(place, 25)], place, band, everyone, width)
     return fit(drawn, width, height, ascii=ui.ascii)
 
 
 def _strip(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int) -> list[list[Span]]:
-    found = columns(view, by_side(view, view.nodes), max(4, width - LEAD))
+    """Return the node headings and a row with each node's band letter. `%` marks a column of mixed bands."""
+    layout = columns(view, by_side(view, view.nodes), max(4, width - LEAD))
     states = states_of(view)
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(found)):
+    for place, side in enumerate(nodes_by_column(layout)):
         if place:
             cells.append((SEAM, "warn"))
         for nodes in side:
@@ -77,11 +78,12 @@ def _strip(view: ClusterView, ui: UiState, letter: dict[NodeId, str], width: int
             only = next(iter(letters)) if len(letters) == 1 else "%"
             style = f"term.{LETTERS.index(only) % TERM_STYLES}" if only in letter.values() else "faint"
             text = only or shape(states[nodes[0]], ui.ascii)
-            cells.append((cell_text(text, found.cells), style if only else states[nodes[0]]))
-    return [*heading(found, LEAD), [("view".ljust(LEAD), "axis"), *merge_spans(cells)]]
+            cells.append((cell_text(text, layout.cells), style if only else states[nodes[0]]))
+    return [*heading(layout, LEAD), [("view".ljust(LEAD), "axis"), *merge_spans(cells)]]
 
 
 def _band(letter: str, place: int, band: Band, everyone: set[NodeId], width: int) -> list[Row]:
+    """Describe a band: its members, and the nodes that are missing from its live set."""
     most = max(3, (width - 20) // 10)
     missing = sorted_by_number(everyone - set(band.live))
     believe = "sees" if len(band.members) == 1 else "see"

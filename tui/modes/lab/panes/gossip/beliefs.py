@@ -42,8 +42,10 @@ def opinions(view: ClusterView) -> list[Opinions]:
             if belief.node in alive:
                 where = suspect if not belief.alive else unknown if belief.phi_tenths < 0 else alive
                 where[belief.node].append(name)
-    found = [Opinions(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes]
-    return sorted(found, key=lambda o: (not o.disputed, not o.suspect, not o.unknown, node_number(o.subject)))
+    all_opinions = [
+        Opinions(name, tuple(alive[name]), tuple(suspect[name]), tuple(unknown[name])) for name in view.nodes
+    ]
+    return sorted(all_opinions, key=lambda o: (not o.disputed, not o.suspect, not o.unknown, node_number(o.subject)))
 
 
 def live_set_count(view: ClusterView) -> int:
@@ -56,26 +58,26 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return one sentence per group of nodes with the same status, and one for all unsuspected nodes."""
     if not observers(view):
         return fit([[("No node is reporting failure detector state.", "dim")]], width, height, ascii=ui.ascii)
-    found = opinions(view)
-    groups = _groups(view, [o for o in found if o.suspect or o.unknown])
-    quiet = [o.subject for o in found if not o.suspect and not o.unknown]
-    drawn = _heading(view, found, width)
-    room = height - len(drawn) - bool(quiet)
+    all_opinions = opinions(view)
+    groups = _groups(view, [o for o in all_opinions if o.suspect or o.unknown])
+    unsuspected = [o.subject for o in all_opinions if not o.suspect and not o.unknown]
+    drawn = _heading(view, all_opinions, width)
+    room = height - len(drawn) - bool(unsuspected)
     focus = next(
         (place for place, group in enumerate(groups) if any(o.subject == ui.of(LabState).cursor for o in group)), 0
     )
     sentences = [_sentence(view, ui, groups[place], width) for place in window_around(len(groups), focus, room)]
     drawn += whole_paragraphs(sentences, room, "  … more: press z to zoom")
-    if quiet:
+    if unsuspected:
         lead = "  seen alive by all: " if width >= 48 else "  not suspected: "
-        drawn.append(((lead, "good"), (listed(quiet, max(3, (width - 24) // 5)), "")))
+        drawn.append(((lead, "good"), (listed(unsuspected, max(3, (width - 24) // 5)), "")))
     return fit(drawn, width, height, ascii=ui.ascii)
 
 
-def _groups(view: ClusterView, found: list[Opinions]) -> list[list[Opinions]]:
+def _groups(view: ClusterView, all_opinions: list[Opinions]) -> list[list[Opinions]]:
     """Group nodes by actual state and by who suspects them, so that each partition side takes one sentence."""
     groups: dict[tuple[object, ...], list[Opinions]] = {}
-    for opinion in found:
+    for opinion in all_opinions:
         node = view.nodes[opinion.subject]
         groups.setdefault((node.process, node.side, opinion.suspect, opinion.unknown), []).append(opinion)
     return list(groups.values())
@@ -98,15 +100,15 @@ def _sentence(view: ClusterView, ui: UiState, group: list[Opinions], width: int)
         parts.append(f"seen alive by {listed(first.alive, max(3, width // 16)) if len(group) == 1 else 'the others'}")
     state = states_of(view)[first.subject] if len(group) == 1 else ""
     lead = ("▸" if ui.of(LabState).cursor in subjects else " ") + (f"{shape(state, ui.ascii)} " if state else "  ")
-    text = f"{who} ({_truth(view, first.subject)}): {', '.join(parts)}"
+    text = f"{who} ({_actual_state(view, first.subject)}): {', '.join(parts)}"
     return wrapped(text, width, _style(view, first), lead=lead, lead_style=state or "title")
 
 
-def _heading(view: ClusterView, found: list[Opinions], width: int) -> list[Row]:
+def _heading(view: ClusterView, all_opinions: list[Opinions], width: int) -> list[Row]:
     different = live_set_count(view)
-    disputed = sum(o.disputed for o in found)
+    disputed = sum(o.disputed for o in all_opinions)
     nodes = count(len(observers(view)), "running node")
-    if different <= 1 and any(o.unknown for o in found):
+    if different <= 1 and any(o.unknown for o in all_opinions):
         return wrapped(
             f"No suspicions, but the {nodes} have not all discovered each other yet", width, "dim", lines_max=2
         )
@@ -116,7 +118,7 @@ def _heading(view: ClusterView, found: list[Opinions], width: int) -> list[Row]:
     return wrapped(f"{different} membership views across {nodes}{about}", width, "warn", lines_max=2)
 
 
-def _truth(view: ClusterView, name: NodeId) -> str:
+def _actual_state(view: ClusterView, name: NodeId) -> str:
     node = view.nodes[name]
     return f"{node.process}, side {side_letter(node.side)}" if is_partitioned(view) else node.process
 

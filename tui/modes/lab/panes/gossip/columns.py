@@ -9,8 +9,8 @@ from cluster.core.types import NodeId
 from cluster.telemetry.view import ClusterView
 from tui.state import Span
 
-SEAM = "│"
-WIDE_CELLS = 4
+SEAM = "│"  # separates partition sides
+WIDE_CELLS = 4  # the widest column, which fits a full node name
 
 
 class Columns(NamedTuple):
@@ -39,18 +39,18 @@ def columns(view: ClusterView, nodes: Sequence[NodeId], room: int, narrow: int =
         groups.setdefault(view.nodes[node].side, []).append(node)
     sides = tuple(tuple(groups[side]) for side in sorted(groups))
     for cells in range(WIDE_CELLS, narrow - 1, -1):
-        found = Columns(sides, cells)
-        if found.width <= room:
-            return found
+        layout = Columns(sides, cells)
+        if layout.width <= room:
+            return layout
     pool = 2
     while Columns(sides, narrow, pool).width > room and pool < len(nodes):
         pool += 1
     return Columns(sides, narrow, pool)
 
 
-def nodes_by_column(found: Columns) -> list[list[tuple[NodeId, ...]]]:
+def nodes_by_column(layout: Columns) -> list[list[tuple[NodeId, ...]]]:
     """Return, for each side, the nodes in each column."""
-    return [[group[i : i + found.pool] for i in range(0, len(group), found.pool)] for group in found.groups]
+    return [[group[i : i + layout.pool] for i in range(0, len(group), layout.pool)] for group in layout.groups]
 
 
 def cell_text(text: str, cells: int) -> str:
@@ -58,15 +58,15 @@ def cell_text(text: str, cells: int) -> str:
     return text.rjust(cells - 1) + " " if cells > 1 else text
 
 
-def heading(found: Columns, lead: int) -> list[list[Span]]:
+def heading(layout: Columns, lead: int) -> list[list[Span]]:
     """Return one row of node names, or two rows of stacked digits, indented by `lead` cells."""
     blank = " " * lead
-    if found.cells >= WIDE_CELLS:
-        text = SEAM.join("".join(cell_text(node, WIDE_CELLS) for node in group) for group in found.groups)
+    if layout.cells >= WIDE_CELLS:
+        text = SEAM.join("".join(cell_text(node, WIDE_CELLS) for node in group) for group in layout.groups)
         return [[(blank, ""), (text, "axis")]]
-    firsts = [[place[0][1:] for place in side] for side in nodes_by_column(found)]
-    tens = SEAM.join("".join(cell_text(_digit(number, 1), found.cells) for number in side) for side in firsts)
-    units = SEAM.join("".join(cell_text(_digit(number, 0), found.cells) for number in side) for side in firsts)
+    firsts = [[place[0][1:] for place in side] for side in nodes_by_column(layout)]
+    tens = SEAM.join("".join(cell_text(_digit(number, 1), layout.cells) for number in side) for side in firsts)
+    units = SEAM.join("".join(cell_text(_digit(number, 0), layout.cells) for number in side) for side in firsts)
     return [[(blank, ""), (tens, "axis")], [(blank, ""), (units, "axis")]]
 
 
@@ -79,12 +79,12 @@ def merge_spans(cells: Sequence[Span]) -> list[Span]:
     spans: list[Span] = []
     texts: list[str] = []
     style = ""
-    for text, its in cells:
-        if texts and its != style:
+    for text, cell_style in cells:
+        if texts and cell_style != style:
             spans.append(("".join(texts), style))
             texts = []
         texts.append(text)
-        style = its
+        style = cell_style
     if texts:
         spans.append(("".join(texts), style))
     return spans

@@ -20,14 +20,14 @@ def expected(nodes: int, fanout: int) -> tuple[float, ...]:
     A node stays uninformed if none of the `fanout` peers it contacts is informed (pull), and no informed node contacts
     it (push).
     """
-    known = [1.0]
+    curve = [1.0]
     others = max(1, nodes - 1)
-    spoken_to = min(1.0, fanout / others)
-    while known[-1] < nodes - NEARLY_ALL and len(known) < ROUNDS_MAX:
-        informed = known[-1]
-        stays = max(0.0, 1 - informed / others) ** fanout * (1 - spoken_to) ** informed
-        known.append(informed + (nodes - informed) * (1 - stays))
-    return tuple(known)
+    contact_probability = min(1.0, fanout / others)
+    while curve[-1] < nodes - NEARLY_ALL and len(curve) < ROUNDS_MAX:
+        informed = curve[-1]
+        miss_probability = max(0.0, 1 - informed / others) ** fanout * (1 - contact_probability) ** informed
+        curve.append(informed + (nodes - informed) * (1 - miss_probability))
+    return tuple(curve)
 
 
 def floor_rounds(nodes: int, fanout: int) -> int:

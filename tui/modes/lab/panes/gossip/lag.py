@@ -1,7 +1,7 @@
 """The LAG pane: how far each observer's view of each peer is behind the newest reported view.
 
 Invariants:
-- A difference that the age of a report explains does not count as lag.
+- Nodes report at different times. Heartbeats sent after an observer's report (up to `REPORT_AGE_MAX_US`) are not lag.
 - An observer that cannot report (paused, down or silent) is hatched, never shown as zero.
 """
 
@@ -26,7 +26,7 @@ WARN = 5
 BAD = 20
 # The most report age that is discounted from a lag. Reports are up to 250 ms apart.
 REPORT_AGE_MAX_US = 500_000
-# Special cell values. Larger is worse, so pooled cells can take the maximum.
+# Special cell values. Larger is worse, so a pooled cell (one shared by several nodes) can take the maximum.
 OLD_KEYS = 1_000_000
 OLD_GENERATION = 1_000_001
 NEVER = 1_000_002
@@ -48,33 +48,35 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     if not nodes:
         return fit([[("No nodes yet.", "dim")]], width, height, ascii=ui.ascii)
     label = max(len(node) for node in nodes) + (5 if is_partitioned(view) else 3)
-    found = columns(view, nodes, max(4, width - label))
-    head = heading(found, label) if height >= 5 else []
-    seams = len(found.groups) - 1 if height >= 12 else 0
+    layout = columns(view, nodes, max(4, width - label))
+    head = heading(layout, label) if height >= 5 else []
+    seams = len(layout.groups) - 1 if height >= 12 else 0
     table = _lag_by_observer(view)
     room = height - len(head) - seams
     # Shrink the footer if that avoids pooling the matrix.
     spare = room - len(nodes)
-    feet = 0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, room - 1)
-    groups = _row_groups(found, max(1, room - feet))
-    if feet:  # pooled, the matrix may need fewer rows than it was left
-        feet = max(feet, min(FOOTER_ROWS_MAX, room - len(groups)))
-    pooled_by = (max(len(group) for group in groups), found.pool)
-    foot = _footer(view, table, found, pooled_by, width, feet)
+    footer_height = (
+        0 if height < 4 else min(FOOTER_ROWS_MAX, spare) if spare >= 1 else min(FOOTER_ROWS_POOLED, room - 1)
+    )
+    groups = _row_groups(layout, max(1, room - footer_height))
+    if footer_height:  # give the footer any rows that pooling has freed
+        footer_height = max(footer_height, min(FOOTER_ROWS_MAX, room - len(groups)))
+    pooled_by = (max(len(group) for group in groups), layout.pool)
+    foot = _footer(view, table, layout, pooled_by, width, footer_height)
     body: list[list[Span]] = []
     for place, group in enumerate(groups):
         if seams and place and view.nodes[group[0]].side != view.nodes[groups[place - 1][0]].side:
-            body.append([(" " * label + "┄" * found.width, "warn")])
-        body.append(_line(view, ui, table, group, found, label))
+            body.append([(" " * label + "┄" * layout.width, "warn")])
+        body.append(_line(view, ui, table, group, layout, label))
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
-def _row_groups(found: Columns, room: int) -> list[tuple[NodeId, ...]]:
+def _row_groups(layout: Columns, room: int) -> list[tuple[NodeId, ...]]:
     """Return the observers of each row. A row never spans two sides."""
     pool = 1
     while True:
-        groups = [side[i : i + pool] for side in found.groups for i in range(0, len(side), pool)]
-        if len(groups) <= room or pool >= max(len(side) for side in found.groups):
+        groups = [side[i : i + pool] for side in layout.groups for i in range(0, len(side), pool)]
+        if len(groups) <= room or pool >= max(len(side) for side in layout.groups):
             return groups
         pool += 1
 
@@ -110,9 +112,9 @@ def _newest_reports(view: ClusterView) -> dict[NodeId, Newest]:
     heartbeats = zip(*(_heartbeats(state, nodes) for state in reports), strict=True)
     # Within a generation, the newest heartbeat and the newest keys may be in different reports.
     versions = zip(*(_versions(state, nodes) for state in reports), strict=True)
-    found = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
+    maxima = zip(nodes, map(max, heartbeats), map(max, versions), strict=False)
     return {
-        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in found
+        node: (generation, heartbeat, version, -at_us) for node, (generation, heartbeat, at_us), (_, version) in maxima
     }
 
 
@@ -134,7 +136,7 @@ def _line(
     ui: UiState,
     table: dict[NodeId, dict[NodeId, int]],
     group: Sequence[NodeId],
-    found: Columns,
+    layout: Columns,
     label: int,
 ) -> list[Span]:
     picked = ui.of(LabState).cursor in group
@@ -145,10 +147,10 @@ def _line(
         spans.append((letter + " ", f"side.{letter.lower()}"))
     spans.append((name.ljust(label - 1 - (2 if is_partitioned(view) else 0)), "title" if picked else ""))
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(found)):
+    for place, side in enumerate(nodes_by_column(layout)):
         if place:
             cells.append((SEAM, "warn"))
-        cells += [_cell(lag, found.cells) for lag in _lags(table, group, side)]
+        cells += [_cell(lag, layout.cells) for lag in _lags(table, group, side)]
     return spans + merge_spans(cells)
 
 
@@ -178,22 +180,22 @@ def _cell(lag: int, cells: int) -> Span:
 def _footer(
     view: ClusterView,
     table: dict[NodeId, dict[NodeId, int]],
-    found: Columns,
+    layout: Columns,
     pooled_by: tuple[int, int],
     width: int,
-    feet: int,
+    footer_height: int,
 ) -> list[Row]:
-    """Return up to `feet` rows: a note on pooling, the largest lag, and the legend."""
+    """Return up to `footer_height` rows: a note on pooling, the largest lag, and the legend."""
     rows: list[Row] = []
-    if feet > 1 and max(pooled_by) > 1:
+    if footer_height > 1 and max(pooled_by) > 1:
         rows.append(((f"Each cell: worst of {pooled_by[0]}×{pooled_by[1]}.", "dim"),))
-    left = feet - len(rows)
+    left = footer_height - len(rows)
     if left > 0:
         text, style = _describe_largest_lag(view, table, width)
         rows += wrapped(text, width, style, lines_max=max(1, min(2, left - 1)))
-    left = feet - len(rows)
+    left = footer_height - len(rows)
     if left > 0:
-        rows += [((line, "dim"),) for line in _legend(found, width)[:left]]
+        rows += [((line, "dim"),) for line in _legend(layout, width)[:left]]
     return rows
 
 
@@ -225,18 +227,18 @@ def _describe_largest_lag(view: ClusterView, table: dict[NodeId, dict[NodeId, in
     interval = view.lab.gossip_interval_us if view.lab is not None else 0
     beats = count(worst, "heartbeat")
     age = duration(worst * interval)
-    said = (
+    forms = (
         f"Largest lag: {observer}'s view of {subject} is {beats} old ({age}).",
         f"{observer}'s view of {subject} is {beats} old ({age}).",
         f"{observer}'s view of {subject} is {age} old.",
     )
-    text = next((text for text in said if len(text) <= width), said[-1])
+    text = next((text for text in forms if len(text) <= width), forms[-1])
     return text, "bad" if worst >= BAD else "warn"
 
 
-def _legend(found: Columns, width: int) -> list[str]:
+def _legend(layout: Columns, width: int) -> list[str]:
     """Return the legend as lines that break only between entries."""
-    signs = [
+    entries = [
         "· up to date",
         "numbers: heartbeat lag",
         "v stale keys",
@@ -244,7 +246,7 @@ def _legend(found: Columns, width: int) -> list[str]:
         "? never seen",
         "╱ no report",
     ]
-    if found.cells <= 2:
-        signs.insert(2, "+ 10 or more")
+    if layout.cells <= 2:
+        entries.insert(2, "+ 10 or more")
     axes = "rows: observers, columns: peers"
-    return packed([axes, *signs] if len("  ".join([axes, *signs])) <= width else signs, width)
+    return packed([axes, *entries] if len("  ".join([axes, *entries])) <= width else entries, width)

@@ -18,7 +18,7 @@ from tui.modes.lab.state import LabState
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import bar, count, duration, fit, listed, wrapped
 
-LEAD = 7
+LEAD = 7  # width of the round column, in cells
 # state of a cell -> (shape, ASCII shape, style)
 CELLS = {
     "origin": ("◉", "@", "leader"),
@@ -37,7 +37,14 @@ STATE_PRIORITY = ("not", "cut", "paused", "dead", "new", "knows", "origin")
 
 
 class Wave(NamedTuple):
-    """The spread of one rumor. `learned` maps each informed node to (round, sender)."""
+    """The spread of one rumor.
+
+    Attributes:
+        interval_us: The gossip interval, which is the length of a round.
+        learned: Maps each informed node to the round in which it received the rumor, and the sender.
+        cut_since_us: When the oldest active partition began, or a future time if there is none.
+        last_round: The round in which the last node was reached, or the current round while the rumor is spreading.
+    """
 
     rumour: Rumour
     interval_us: Micros
@@ -49,22 +56,22 @@ class Wave(NamedTuple):
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the selected rumor's spread, or a hint on how to start a rumor."""
     if view.lab is None or not view.rumours:
-        return fit(_invitation(view, ui, width), width, height, ascii=ui.ascii)
+        return fit(_no_rumour_rows(view, ui, width), width, height, ascii=ui.ascii)
     wave = wave_of_rumour(view, view.rumours[-1 - min(max(0, ui.of(LabState).rumour), len(view.rumours) - 1)])
     nodes = by_side(view, view.nodes)
     # Reserve room for the list of senders before widening the columns.
     tail = 56 if width >= 140 else 20 if width >= 70 else 8
-    found = columns(view, nodes, max(4, width - LEAD - tail))
+    layout = columns(view, nodes, max(4, width - LEAD - tail))
     head = [_title(view, ui, wave, width)] if height >= 5 else []
-    head += _header(found, wave, width) if height >= 4 else []
+    head += _header(layout, wave, width) if height >= 4 else []
     foot = _summary(view, wave, width) if height >= 4 else []
     foot += [_legend(ui)] if height >= 10 else []
     shown = _rounds(wave, height - len(head) - len(foot))
-    body = [_round_row(view, ui, wave, found, number, width) for number in shown]
+    body = [_round_row(view, ui, wave, layout, number, width) for number in shown]
     return fit([*head, *body, *foot], width, height, ascii=ui.ascii)
 
 
-def _invitation(view: ClusterView, ui: UiState, width: int) -> list[Row]:
+def _no_rumour_rows(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     how: list[Span] = [(": press ", ""), ("n", "key"), (" to start one", "")] if not ui.observer else []
     lines: list[Row] = [(("No rumor yet", ""), *how, (".", ""))]
     if view.lab is not None and len(view.nodes) > 1:
@@ -81,15 +88,15 @@ def _invitation(view: ClusterView, ui: UiState, width: int) -> list[Row]:
 
 def wave_of_rumour(view: ClusterView, rumour: Rumour) -> Wave:
     """Group the nodes that received a rumor by gossip round."""
-    assert view.lab is not None, "asked only of an opened lab"
+    assert view.lab is not None, "the lab has started"
     interval = max(1, view.lab.gossip_interval_us)
     learned: dict[NodeId, tuple[int, NodeId]] = {}
-    for news in rumour.learned:
-        late = news.at_us - rumour.began_us
-        number = 0 if news.node == rumour.origin else max(1, -(-late // interval))
-        learned.setdefault(news.node, (number, news.teller))
-    cuts = {link.lease for link in view.plan.links if link.cut}
-    began = [fault.fault.at_us for number, fault in view.faults.items() if number in cuts]
+    for report in rumour.learned:
+        late = report.at_us - rumour.began_us
+        number = 0 if report.node == rumour.origin else max(1, -(-late // interval))
+        learned.setdefault(report.node, (number, report.teller))
+    blocked = {link.lease for link in view.plan.links if link.cut}
+    began = [fault.fault.at_us for number, fault in view.faults.items() if number in blocked]
     newest = max((number for number, _ in learned.values()), default=0)
     so_far = max(0, (view.now_us - rumour.began_us) // interval)
     last = newest if len(learned) >= len(view.nodes) else max(newest, so_far)
@@ -123,32 +130,33 @@ def _title(view: ClusterView, ui: UiState, wave: Wave, width: int) -> list[Span]
     return spans
 
 
-def _header(found: Columns, wave: Wave, width: int) -> list[list[Span]]:
-    lines = heading(found, LEAD)
+def _header(layout: Columns, wave: Wave, width: int) -> list[list[Span]]:
+    lines = heading(layout, LEAD)
     lines[-1][0] = ("round".ljust(LEAD), "axis")
     lines[-1].append(("  nodes", "axis"))
-    if width - LEAD - found.width >= 20:
+    if width - LEAD - layout.width >= 20:
         lines[-1].append(("   ┆ expected", "axis"))
     return lines
 
 
-def _round_row(view: ClusterView, ui: UiState, wave: Wave, found: Columns, number: int, width: int) -> list[Span]:
+def _round_row(view: ClusterView, ui: UiState, wave: Wave, layout: Columns, number: int, width: int) -> list[Span]:
     end_us = wave.rumour.began_us + number * wave.interval_us
     cells: list[Span] = []
-    for place, side in enumerate(nodes_by_column(found)):
+    for place, side in enumerate(nodes_by_column(layout)):
         if place:
             cells.append((SEAM, "warn"))
         for nodes in side:
             states = {_cell(view, wave, node, number, end_us) for node in nodes}
             shape, plain, style = CELLS[next(state for state in STATE_PRIORITY if state in states)]
-            cells.append((cell_text(plain if ui.ascii else shape, found.cells), style))
-    know = sum(learnt <= number for learnt, _ in wave.learned.values())
+            cells.append((cell_text(plain if ui.ascii else shape, layout.cells), style))
+    informed = sum(arrival_round <= number for arrival_round, _ in wave.learned.values())
     spans: list[Span] = [(f"{number:>4}".ljust(LEAD), "axis"), *merge_spans(cells)]
-    spans += [(f"  {know:>2}/{len(view.nodes):<2}", "title")]
-    return spans + _bar_with_expectation(view, ui, wave, number, know, width - LEAD - found.width - 8)
+    spans += [(f"  {informed:>2}/{len(view.nodes):<2}", "title")]
+    return spans + _bar_with_expectation(view, ui, wave, number, informed, width - LEAD - layout.width - 8)
 
 
 def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micros) -> str:
+    """Return a node's state (a key of `CELLS`) in round `number`, which ends at `end_us`."""
     if name == wave.rumour.origin:
         return "origin"
     learned = wave.learned.get(name)
@@ -162,17 +170,19 @@ def _cell(view: ClusterView, wave: Wave, name: NodeId, number: int, end_us: Micr
     return "cut" if apart and wave.cut_since_us <= end_us else "not"
 
 
-def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: int, know: int, room: int) -> list[Span]:
+def _bar_with_expectation(
+    view: ClusterView, ui: UiState, wave: Wave, number: int, informed: int, room: int
+) -> list[Span]:
     """Draw a bar of informed nodes with a mark at the expected count, followed by the senders."""
     if room < 8 or view.lab is None:
         return []
     nodes = len(view.nodes)
     curve = expected(nodes, view.lab.fanout)
-    wanted = curve[min(number, len(curve) - 1)]
+    expected_count = curve[min(number, len(curve) - 1)]
     cells = min(20, room - 2)
-    text = bar(know / nodes, cells, ascii=ui.ascii)
-    mark = min(cells - 1, round(wanted / nodes * cells))
-    style = "good" if know >= int(wanted) else "warn"
+    text = bar(informed / nodes, cells, ascii=ui.ascii)
+    mark = min(cells - 1, round(expected_count / nodes * cells))
+    style = "good" if informed >= int(expected_count) else "warn"
     spans: list[Span] = [("  ", ""), (text[:mark], style)]
     # The mark is drawn over the bar too, to show how far the spread is ahead of the curve.
     spans.append(("|" if ui.ascii else "┆", "axis"))
@@ -184,45 +194,45 @@ def _bar_with_expectation(view: ClusterView, ui: UiState, wave: Wave, number: in
 
 def _transfers(wave: Wave, number: int, room: int) -> str:
     """List a round's senders and receivers, as in `n3→n1 n2, n5→n6`, or count the receivers if that exceeds `room`."""
-    told: dict[NodeId, list[NodeId]] = {}
-    for learner, (learnt, teller) in wave.learned.items():
-        if learnt == number and learner != wave.rumour.origin:
-            told.setdefault(teller, []).append(learner)
-    if not told:
+    receivers_by_sender: dict[NodeId, list[NodeId]] = {}
+    for receiver, (arrival_round, sender) in wave.learned.items():
+        if arrival_round == number and receiver != wave.rumour.origin:
+            receivers_by_sender.setdefault(sender, []).append(receiver)
+    if not receivers_by_sender:
         return f"starts at {wave.rumour.origin}" if number == 0 else "no new nodes"
-    text = ", ".join(f"{teller}→{' '.join(learners)}" for teller, learners in told.items())
-    return text if len(text) <= room else f"+{count(sum(map(len, told.values())), 'node')}"
+    text = ", ".join(f"{sender}→{' '.join(receivers)}" for sender, receivers in receivers_by_sender.items())
+    return text if len(text) <= room else f"+{count(sum(map(len, receivers_by_sender.values())), 'node')}"
 
 
 def _summary(view: ClusterView, wave: Wave, width: int) -> list[list[Span]]:
-    assert view.lab is not None, "asked only of an opened lab"
+    assert view.lab is not None, "the lab has started"
     nodes = len(view.nodes)
-    know = len(wave.learned)
+    informed = len(wave.learned)
     fanout = view.lab.fanout
     rounds = len(expected(nodes, fanout)) - 1
     model = f"expected {count(rounds, 'round')}"
     if width >= PUSH_ONLY_WIDTH_MIN:
         model += f". Push-only gossip would need at least {floor_rounds(nodes, fanout)}"
     newest = max((number for number, _ in wave.learned.values()), default=0)
-    if know >= nodes:
-        took = max(news.at_us for news in wave.rumour.learned) - wave.rumour.began_us
+    if informed >= nodes:
+        elapsed_us = max(report.at_us for report in wave.rumour.learned) - wave.rumour.began_us
         late = newest > rounds * 1.5
         return [
             [
                 (
-                    f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(took)}); {model}.",
+                    f"Reached all {nodes} nodes in {count(newest, 'round')} ({duration(elapsed_us)}); {model}.",
                     "warn" if late else "good",
                 )
             ]
         ]
     missing = [node for node in by_side(view, view.nodes) if node not in wave.learned]
     return [
-        [(f"Reached {know} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],
-        [(f"Not reached: {_reasons_not_told(view, wave, missing)}.", "warn")],
+        [(f"Reached {informed} of {nodes} nodes in {count(wave.last_round, 'round')}; {model}.", "")],
+        [(f"Not reached: {_describe_unreached(view, wave, missing)}.", "warn")],
     ]
 
 
-def _reasons_not_told(view: ClusterView, wave: Wave, missing: list[NodeId]) -> str:
+def _describe_unreached(view: ClusterView, wave: Wave, missing: list[NodeId]) -> str:
     """List the uninformed nodes, grouped by reason."""
     groups: dict[str, list[NodeId]] = {}
     origin = view.nodes.get(wave.rumour.origin)

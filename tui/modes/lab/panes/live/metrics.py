@@ -27,16 +27,16 @@ VALUE_CELLS = 7
 CURVES_MIN = 4
 # A fault that expires within this time is highlighted.
 SOON_US = 3_000_000
-_NOTICED_BY_CLIENTS = ("acked", "linearizable")
+_CLIENT_VISIBLE_CHECKS = ("acked", "linearizable")
 
 
 def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     """Return the sparklines, the active faults and the check results."""
-    lights = _check_rows(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
-    faults = _faults(view, ui, width, max(2, height - CURVES_MIN - len(lights)))
-    curves = _curves(view, ui, width)[: max(CURVES_MIN, height - len(faults) - len(lights))]
-    blank: list[Row] = [()] if height - len(curves) - len(faults) - len(lights) >= 2 else []
-    return fit([*curves, *blank, *faults, *blank, *lights], width, height)
+    checks = _check_rows(view, ui, width, height - CURVES_MIN - (2 if view.faults else 1))
+    faults = _faults(view, ui, width, max(2, height - CURVES_MIN - len(checks)))
+    curves = _curves(view, ui, width)[: max(CURVES_MIN, height - len(faults) - len(checks))]
+    blank: list[Row] = [()] if height - len(curves) - len(faults) - len(checks) >= 2 else []
+    return fit([*curves, *blank, *faults, *blank, *checks], width, height)
 
 
 def _curves(view: ClusterView, ui: UiState, width: int) -> list[Row]:
@@ -62,14 +62,15 @@ def _curve(
     ui: UiState,
     label: str,
     series: Sequence[Sample],
-    of: Callable[[Sample], float],
+    value_of: Callable[[Sample], float],
     value: str,
     room: int,
     style: str,
     top: float = 0.0,
 ) -> Row:
+    """Draw a labelled sparkline `room` cells wide. `top` is the full-scale value; 0 scales to the largest sample."""
     bars = BARS_ASCII if ui.ascii else BARS
-    values = [of(sample) for sample in series]
+    values = [value_of(sample) for sample in series]
     scale = top or max(*values, 1.0)
     text = "".join(bars[min(8, max(1 if v > 0 else 0, round(8 * v / scale)))] for v in values)
     return ((f" {label:<{LABEL_CELLS}}", "dim"), (text.rjust(room), style), (value.rjust(VALUE_CELLS), ""))
@@ -77,19 +78,19 @@ def _curve(
 
 def _leader_curve(view: ClusterView, ui: UiState, series: Sequence[Sample], room: int) -> Row:
     """Draw a line that is solid while the cluster has a leader and broken while it has none."""
-    there, gone = ("=", " ") if ui.ascii else ("━", "╍")
-    text = "".join(there if sample.has_leader else gone for sample in series)
-    reign = next((r for r in reversed(view.reigns) if not r.ended_us), None)
-    value = f"{reign.node}/{reign.term}" if reign is not None else "none"
+    leader_glyph, gap_glyph = ("=", " ") if ui.ascii else ("━", "╍")
+    text = "".join(leader_glyph if sample.has_leader else gap_glyph for sample in series)
+    leader_term = next((r for r in reversed(view.reigns) if not r.ended_us), None)
+    value = f"{leader_term.node}/{leader_term.term}" if leader_term is not None else "none"
     spans: list[Span] = [(f" {'leader':<{LABEL_CELLS}}", "dim"), (" " * (room - len(text)), "")]
     run = ""
     for cell in text:
         if run and cell != run[-1]:
-            spans.append((run, "leader" if run[0] == there else "bad"))
+            spans.append((run, "leader" if run[0] == leader_glyph else "bad"))
             run = ""
         run += cell
-    spans.append((run, "leader" if run and run[0] == there else "bad"))
-    return (*spans, (value.rjust(VALUE_CELLS), "" if reign is not None else "bad"))
+    spans.append((run, "leader" if run and run[0] == leader_glyph else "bad"))
+    return (*spans, (value.rjust(VALUE_CELLS), "" if leader_term is not None else "bad"))
 
 
 def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
@@ -106,60 +107,63 @@ def _faults(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
 
 
 def _fault(view: ClusterView, fault: FaultView, width: int) -> Row:
-    its = fault.fault
-    left = remaining_us(view, its)
-    number = f" #{its.id:<2} "
-    text = display_command(its.text)
-    ends = f"{duration(left)} left" if its.until_us else f"for {duration(view.now_us - its.at_us)}"
-    if its.until_us and len(number + text + ends) + 1 > width:
+    began = fault.fault
+    left = remaining_us(view, began)
+    number = f" #{began.id:<2} "
+    text = display_command(began.text)
+    ends = f"{duration(left)} left" if began.until_us else f"for {duration(view.now_us - began.at_us)}"
+    if began.until_us and len(number + text + ends) + 1 > width:
         ends = duration(left)
     room = max(8, width - len(number) - len(ends) - 1)
-    if its.until_us and len(text) > room:
+    if began.until_us and len(text) > room:
         text = re.sub(r" for \S+$", "", text)  # the remaining time is shown next to it
     text = text if len(text) <= room else text[: room - 1] + "…"
     return (
         (number, "dim"),
         (text.ljust(room), "warn"),
-        (f" {ends}", "bad" if its.until_us and left < SOON_US else "dim"),
+        (f" {ends}", "bad" if began.until_us and left < SOON_US else "dim"),
     )
 
 
 def _check_rows(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
     """Return violated and inconclusive checks with their evidence, then a summary of the passing ones."""
     marks = {"violated": ("x" if ui.ascii else "✖", "bad"), "unknown": ("?", "warn")}
-    noted = [light for state in marks for light in _client_visible_first(view.lights.values()) if light.state == state]
-    if not noted:
+    failing = [
+        check for state in marks for check in _client_visible_first(view.lights.values()) if check.state == state
+    ]
+    if not failing:
         return _passing_checks(view, ui, width, max(1, room)) or [((" not checked yet", "dim"),)]
-    spare = max(0, room - len(noted))
+    spare = max(0, room - len(failing))
     lines: list[Row] = []
-    for place, light in enumerate(noted):
-        mark, style = marks[light.state]
-        if len(lines) >= room - 1 > 0 and place < len(noted) - 1:
-            return [*lines, ((f" {mark} and {len(noted) - place} more (press 6 to list)", style),)]
-        status = f"{display_check(light.light)} {light.state}"
-        told = f"{status}: {describe_check(light)}"
+    for place, check in enumerate(failing):
+        mark, style = marks[check.state]
+        if len(lines) >= room - 1 > 0 and place < len(failing) - 1:
+            return [*lines, ((f" {mark} and {len(failing) - place} more (press 6 to list)", style),)]
+        status = f"{display_check(check.light)} {check.state}"
+        detail = f"{status}: {describe_check(check)}"
         rows_max = 2 if spare > 0 or not place else 1
-        if rows_max == 1 and len(told) > width - 4:
-            told = status  # truncated evidence is not useful
-        rows = wrapped(told, width - 1, style, f" {mark} ", style, lines_max=rows_max)
+        if rows_max == 1 and len(detail) > width - 4:
+            detail = status  # truncated evidence is not useful
+        rows = wrapped(detail, width - 1, style, f" {mark} ", style, lines_max=rows_max)
         spare -= len(rows) - 1
         lines += rows
     return [*lines, *_passing_checks(view, ui, width, room - len(lines))]
 
 
-def _client_visible_first(lights: Iterable[LightChanged]) -> list[LightChanged]:
+def _client_visible_first(checks: Iterable[LightChanged]) -> list[LightChanged]:
     """Sort client-visible checks first, and keep the others in reported order."""
     return sorted(
-        lights, key=lambda light: _NOTICED_BY_CLIENTS.index(light.light) if light.light in _NOTICED_BY_CLIENTS else 9
+        checks,
+        key=lambda check: _CLIENT_VISIBLE_CHECKS.index(check.light) if check.light in _CLIENT_VISIBLE_CHECKS else 9,
     )
 
 
 def _passing_checks(view: ClusterView, ui: UiState, width: int, room: int) -> list[Row]:
     """Return the number of passing checks, with a breakdown if it fits in `room` rows."""
-    passing = {light.light for light in view.lights.values() if light.state == "ok"}
+    passing = {check.light for check in view.lights.values() if check.state == "ok"}
     if not passing or room < 1:
         return []
-    invariants = len(passing - {*_NOTICED_BY_CLIENTS})
+    invariants = len(passing - {*_CLIENT_VISIBLE_CHECKS})
     parts = [count(invariants, "invariant")] if invariants else []
     parts += ["linearizable"] if "linearizable" in passing else []
     if "acked" in passing:

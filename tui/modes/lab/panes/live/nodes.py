@@ -42,7 +42,7 @@ SPELLED_WIDTH_MIN = 48
 SPELLED_NODES_MAX = 16
 # Names that do not fit the role column. The fault column says "stale leader" in full.
 SHORT_ROLES = {"stale leader": "leader?", "pre-candidate": "pre-cand."}
-# Kinds that act on links or clocks, as they read in the fault column.
+# Labels for the fault column, by fault kind. Other kinds are shown by name.
 SHORT = {
     "pause": "‖ pause",
     "crash": "✖ crash",
@@ -154,15 +154,26 @@ def _body(
         if grouped and node.side != side:
             side = node.side
             body.append(("", _side_heading(view, ui, states, side, width)))
-        here = name == state.cursor
+        is_selected = name == state.cursor
         marked = name in state.marked
-        style = "cursor" if here else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
-        lag = None if leader is not None and leader.node == name else top - _commit(node)
-        note = tuple(_trouble_of_node(view, ui, node, states[name], faults.get(name, ())))
-        looks = _RowInputs(
-            states[name], suspicion.get(name, NO_EVIDENCE), threshold, lag, here, marked, style, ui.ascii, spelled, note
+        style = (
+            "cursor" if is_selected else "marked" if marked else side_style(node.side) if is_partitioned(view) else ""
         )
-        body.append((name, _row(node, looks, tuple(columns), width)))
+        lag = None if leader is not None and leader.node == name else top - _commit(node)
+        note = tuple(_fault_column(view, ui, node, states[name], faults.get(name, ())))
+        inputs = _RowInputs(
+            states[name],
+            suspicion.get(name, NO_EVIDENCE),
+            threshold,
+            lag,
+            is_selected,
+            marked,
+            style,
+            ui.ascii,
+            spelled,
+            note,
+        )
+        body.append((name, _row(node, inputs, tuple(columns), width)))
     return body
 
 
@@ -188,11 +199,13 @@ def suspicions(view: ClusterView) -> dict[NodeId, int]:
     return {node: highest for node, highest in zip(nodes, map(max, columns), strict=False) if highest != NO_EVIDENCE}
 
 
-def _cells(node: NodeView, looks: _RowInputs) -> dict[str, Span]:
+def _cells(node: NodeView, inputs: _RowInputs) -> dict[str, Span]:
     state = node.state
-    hot = "bad" if looks.phi_tenths >= looks.threshold else "warn" if looks.phi_tenths >= looks.threshold / 2 else ""
+    hot = (
+        "bad" if inputs.phi_tenths >= inputs.threshold else "warn" if inputs.phi_tenths >= inputs.threshold / 2 else ""
+    )
     cells = {
-        "φ": (phi_text(looks.phi_tenths), hot),
+        "φ": (phi_text(inputs.phi_tenths), hot),
         "side": (side_letter(node.side), side_style(node.side)),
     }
     if state is None:
@@ -205,8 +218,8 @@ def _cells(node: NodeView, looks: _RowInputs) -> dict[str, Span]:
             "term": (str(state.term), ""),
             "commit": (str(state.commit), ""),
             "lag": ("-", "faint")
-            if looks.lag is None
-            else (str(looks.lag), "warn" if looks.lag > 8 else "dim" if not looks.lag else ""),
+            if inputs.lag is None
+            else (str(inputs.lag), "warn" if inputs.lag > 8 else "dim" if not inputs.lag else ""),
         }
         | _rtt_and_cpu(node)
     )
@@ -224,25 +237,27 @@ def _rtt_and_cpu(node: NodeView) -> dict[str, Span]:
 
 
 @memoize_last_per_node
-def _row(node: NodeView, looks: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
-    pointer = (">" if looks.ascii else "▸") if looks.pointed else " "
-    tick = ("+" if looks.ascii else "•") if looks.marked else " "
-    pale = node.process != "up"
-    cells = _cells(node, looks)
-    glyph = shape(looks.state, looks.ascii)
-    full_name = state_name(node, looks.state)
-    role = f" {glyph} {SHORT_ROLES.get(full_name, full_name)}" if looks.spelled else f"{glyph}{SHAPES[looks.state][2]}"
+def _row(node: NodeView, inputs: _RowInputs, columns: tuple[tuple[str, int], ...], width: int) -> Row:
+    pointer = (">" if inputs.ascii else "▸") if inputs.pointed else " "
+    tick = ("+" if inputs.ascii else "•") if inputs.marked else " "
+    dimmed = node.process != "up"
+    cells = _cells(node, inputs)
+    glyph = shape(inputs.state, inputs.ascii)
+    full_name = state_name(node, inputs.state)
+    role = (
+        f" {glyph} {SHORT_ROLES.get(full_name, full_name)}" if inputs.spelled else f"{glyph}{SHAPES[inputs.state][2]}"
+    )
     spans: list[Span] = [
-        (pointer, "cursor" if looks.pointed else ""),
+        (pointer, "cursor" if inputs.pointed else ""),
         (tick, "marked"),
-        (f" {node.node:<4}", looks.name_style),
-        (role.ljust(ROLE_CELLS_SPELLED if looks.spelled else ROLE_CELLS), looks.state),
+        (f" {node.node:<4}", inputs.name_style),
+        (role.ljust(ROLE_CELLS_SPELLED if inputs.spelled else ROLE_CELLS), inputs.state),
     ]
     for name, cells_wide in columns:
         text, style = cells[name]
-        spans.append((text.rjust(cells_wide), "faint" if pale and style in ("", "dim") else style))
+        spans.append((text.rjust(cells_wide), "faint" if dimmed and style in ("", "dim") else style))
     spans.append(("  ", ""))
-    return clip([*spans, *_fitting(looks.note, width - width_of(spans))], width)
+    return clip([*spans, *_fitting(inputs.note, width - width_of(spans))], width)
 
 
 def _fitting(note: Sequence[Span], room: int) -> Row:
@@ -253,7 +268,7 @@ def _fitting(note: Sequence[Span], room: int) -> Row:
     return (*kept[:-1], *((text.rstrip(), style) for text, style in kept[-1:]))
 
 
-def _trouble_of_node(
+def _fault_column(
     view: ClusterView, ui: UiState, node: NodeView, state: str, faults: Sequence[FaultView]
 ) -> list[Span]:
     """Return the fault column of a node: stale leadership or a stuck disk, then its faults and membership change."""
@@ -262,8 +277,8 @@ def _trouble_of_node(
         spans.append(("stale leader ", "stale"))
     elif node.state is not None and node.process == "up" and node.state.disk_busy_us > 300_000:
         spans += [("disk stuck ", "warn"), (f"{duration(node.state.disk_busy_us)} ", "warn")]
-    for view_of in faults[:2]:
-        fault = view_of.fault
+    for fault_view in faults[:2]:
+        fault = fault_view.fault
         left = [(f"{duration(remaining_us(view, fault))} ", "warn")] if fault.until_us else []
         label = SHORT.get(fault.kind, fault.kind)
         name = label.split()[-1] if ui.ascii else label

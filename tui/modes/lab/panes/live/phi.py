@@ -1,10 +1,11 @@
 """The PHI SUSPICION pane: a matrix with a row per observer and a column per subject, ordered by partition side.
 
-A hot column is a silent node, a hot row is an observer that was paused, and hot off-diagonal blocks are a partition.
+φ is the failure detector's suspicion level. A column of high values is a silent node, such a row is an observer that
+was paused, and off-diagonal blocks are a partition. A verdict is an observer's decision to suspect or clear a node.
 
 Invariants:
 - An observer that is down or paused is hatched, never shown as zero.
-- Pooled cells show the maximum, so a suspicion is never averaged away.
+- A pooled cell (one shared by several nodes) shows the maximum, so a suspicion is never averaged away.
 """
 
 from __future__ import annotations
@@ -197,14 +198,14 @@ def _half_row(upper: Sequence[int], lower: Sequence[int], ui: UiState) -> list[S
     text = ""
     style = ""
     for above, below in zip(upper, lower, strict=True):
-        glyph, its = _half(above, below, ui)
-        if its == style:
+        glyph, glyph_style = _half(above, below, ui)
+        if glyph_style == style:
             text += glyph
         else:
             if text:
                 spans.append((text, style))
             text = glyph
-            style = its
+            style = glyph_style
     return [*spans, (text, style)]
 
 
@@ -239,14 +240,14 @@ def _legend(view: ClusterView, ui: UiState, width: int, *, numeric: bool) -> Row
         [] if numeric else [(" 0", "dim"), *((marks[value], f"phi.{value}") for value in (1, 3, 5, 7, 9))]
     )
     above, hatch = (">=", "//") if ui.ascii else ("≥", "╱╱")
-    words: tuple[Row, ...] = (
+    notes: tuple[Row, ...] = (
         ((f" threshold {threshold:g}" if numeric else f" {above}{threshold:g} suspected", "dim"),),
         ((f" ({detector})", "dim"),),
         (("  ", ""), (hatch, "nodata"), (" no data", "dim")),
     )
-    for word in words:
-        if width_of(spans) + width_of(word) <= width:
-            spans += word
+    for note in notes:
+        if width_of(spans) + width_of(note) <= width:
+            spans += note
     return tuple(spans)
 
 
@@ -269,14 +270,14 @@ def _convicted(view: ClusterView, width: int) -> Row:
 
 def _suspects_by_observer(view: ClusterView) -> dict[NodeId, list[NodeId]]:
     """Map each running node to the peers it suspects, from its last report and its later verdicts."""
-    told = {state.node: state for state in reports(view)}
-    held = {observer: list(convicted(state)) for observer, state in told.items()}
+    report_by_node = {state.node: state for state in reports(view)}
+    suspects = {observer: list(convicted(state)) for observer, state in report_by_node.items()}
     for verdict in view.verdicts:
-        if verdict.observer not in told or verdict.at_us < told[verdict.observer].at_us:
+        if verdict.observer not in report_by_node or verdict.at_us < report_by_node[verdict.observer].at_us:
             continue
-        others = [subject for subject in held[verdict.observer] if subject != verdict.subject]
-        held[verdict.observer] = [*others, verdict.subject] if verdict.convicted else others
-    return held
+        others = [subject for subject in suspects[verdict.observer] if subject != verdict.subject]
+        suspects[verdict.observer] = [*others, verdict.subject] if verdict.convicted else others
+    return suspects
 
 
 def _names_or_count(nodes: list[NodeId], names_max: int) -> str:
@@ -286,11 +287,11 @@ def _names_or_count(nodes: list[NodeId], names_max: int) -> str:
 def _next_conviction(view: ClusterView, ui: UiState, width: int) -> Row:
     """Name the next node to be suspected if it stays silent."""
     best: tuple[int, int, NodeId, NodeId] | None = None
-    held = _suspects_by_observer(view)
+    suspects = _suspects_by_observer(view)
     for state in reports(view):
         age = state_age_us(view, state)
         for belief in suspected(state):
-            if belief.node in held[state.node]:
+            if belief.node in suspects[state.node]:
                 continue
             found = (max(0, belief.countdown_us - age), belief.phi_tenths, state.node, belief.node)
             best = min(best, found) if best is not None else found

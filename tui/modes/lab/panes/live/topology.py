@@ -33,7 +33,7 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     places = _places(ui, sides, canvas)
     _links(view, ui, canvas, places, states)
     for number in range(1, len(sides)):
-        _draw_cut(ui, canvas, _left_edge(number, sides, width))
+        _draw_partition(ui, canvas, _left_edge(number, sides, width))
     for node, (x, y) in places.items():
         _node(view, ui, canvas, node, states[node], (x, y), small=len(view.nodes) > 24)
     return fit([*canvas.rows(), _captions(view, sides, width), *notes], width, height)
@@ -93,14 +93,14 @@ def _links(
     """Draw a line from each leader to the running nodes it reaches: dots if healthy, tildes if degraded."""
     if len(view.nodes) > LINKS_MAX:
         return
-    cuts = blocked_links(view)
-    spoilt = {(link.source, link.target) for link in view.plan.links if not link.cut}
-    dot, rough = ("·", "~") if not ui.ascii else (".", "~")
+    blocked = blocked_links(view)
+    degraded = {(link.source, link.target) for link in view.plan.links if not link.cut}
+    dot, tilde = ("·", "~") if not ui.ascii else (".", "~")
     for leader, state in states.items():
         if state not in ("leader", "stale"):
             continue
         for other, place in places.items():
-            apart = (leader, other) in cuts or (other, leader) in cuts
+            apart = (leader, other) in blocked or (other, leader) in blocked
             if (
                 other == leader
                 or apart
@@ -108,11 +108,11 @@ def _links(
                 or view.nodes[other].side != view.nodes[leader].side
             ):
                 continue
-            bad = (leader, other) in spoilt or (other, leader) in spoilt
-            canvas.line(places[leader], place, rough if bad else dot, "warn" if bad else "line")
+            bad = (leader, other) in degraded or (other, leader) in degraded
+            canvas.line(places[leader], place, tilde if bad else dot, "warn" if bad else "line")
 
 
-def _draw_cut(ui: UiState, canvas: Canvas, x: int) -> None:
+def _draw_partition(ui: UiState, canvas: Canvas, x: int) -> None:
     for y in range(canvas.height):
         cross = y % 4 == 2
         canvas.put(x, y, ("X" if cross else "|") if ui.ascii else ("╳" if cross else "╎"), "bad" if cross else "line")
@@ -140,24 +140,26 @@ def _captions(view: ClusterView, sides: Sequence[tuple[NodeId, ...]], width: int
     free = 0  # the first unused column
     shown = [quorum for quorum, side in zip(quorum_statuses(view), view.sides or sides, strict=True) if side]
     for number, quorum in enumerate(shown):
-        word = quorum.word
+        status = quorum.word
         style = VERDICTS[quorum.word]
         left = _left_edge(number, sides, width) + 1
         right = _left_edge(number + 1, sides, width)
         letter = f"{side_letter(number)} " if is_partitioned(view) else ""
         head = f"{letter}{quorum.count}/{len(voters_of(view))} "
-        why = f"needs {quorum_size(view)}" if word == NO_QUORUM else quorum.why
-        if len(shown) > 2 and len(head) + len(word) > right - left:  # the pulse line and the node table name the status
+        why = f"needs {quorum_size(view)}" if status == NO_QUORUM else quorum.why
+        if (
+            len(shown) > 2 and len(head) + len(status) > right - left
+        ):  # the pulse line and the node table name the status
             canvas.put(left, 0, head if len(head) <= right - left + 1 else letter, style)
             free = right
             continue
-        if why and len(head) + len(word) + len(why) + 5 <= right - left:
-            word += f", {why}"
+        if why and len(head) + len(status) + len(why) + 5 <= right - left:
+            status += f", {why}"
         # A narrow side may begin under its neighbour, where that has left room.
-        left = max(free, min(left, right - len(head) - len(word)))
+        left = max(free, min(left, right - len(head) - len(status)))
         canvas.put(left, 0, head[: right - left], side_style(number))
-        canvas.put(left + len(head), 0, word[: max(0, right - left - len(head))], style)
-        free = min(right, left + len(head) + len(word) + 1)
+        canvas.put(left + len(head), 0, status[: max(0, right - left - len(head))], style)
+        free = min(right, left + len(head) + len(status) + 1)
     return canvas.rows()[0]
 
 
@@ -167,13 +169,13 @@ def _notes(view: ClusterView, ui: UiState, width: int) -> list[Row]:
     notes: list[Row] = []
     dropped = dropped_between_sides(view) if is_partitioned(view) else {}
     if dropped:
-        words = [f"{side_letter(a)}{arrow}{side_letter(b)} {count}" for (a, b), count in sorted(dropped.items())[:4]]
+        labels = [f"{side_letter(a)}{arrow}{side_letter(b)} {count}" for (a, b), count in sorted(dropped.items())[:4]]
         label = " dropped  "
-        notes.append(((label, "dim"), (packed(words, width - len(label))[0], "warn")))
-    cuts = blocked_links(view)
-    one_way = [(a, b) for a, b in cuts if (b, a) not in cuts]
+        notes.append(((label, "dim"), (packed(labels, width - len(label))[0], "warn")))
+    blocked = blocked_links(view)
+    one_way = [(a, b) for a, b in blocked if (b, a) not in blocked]
     if one_way:
-        words = [f"{a} {cross}{arrow} {b}" for a, b in one_way[:ONE_WAY_MAX]]
+        labels = [f"{a} {cross}{arrow} {b}" for a, b in one_way[:ONE_WAY_MAX]]
         more = f" and {len(one_way) - ONE_WAY_MAX} more" if len(one_way) > ONE_WAY_MAX else ""
-        notes.append(((" one-way  ", "dim"), ("  ".join(words) + more, "bad")))
+        notes.append(((" one-way  ", "dim"), ("  ".join(labels) + more, "bad")))
     return notes

@@ -48,14 +48,14 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
     voters = voters_of(view)
     if not voters:
         return fit([[("No voters yet: the cluster is starting.", "dim")]], width, height, ascii=ui.ascii)
-    frame = _lay_out(view, ui, voters, width)
-    axis = _axis(frame)[: 2 if height >= 7 else 1]
+    layout = _lay_out(view, ui, voters, width)
+    axis = _axis(layout)[: 2 if height >= 7 else 1]
     legend = _legend(view, width, ascii=ui.ascii) if height >= 4 else []
     room = height - len(axis) - len(legend)
     lines = _lanes_in_order(view, ui, voters)
     focus = lines.index(state.cursor) if state.cursor in lines else 0
     shown = window_around(len(lines), focus, room)
-    drawn = [_line(view, ui, lines[place], frame) for place in shown]
+    drawn = [_line(view, ui, lines[place], layout) for place in shown]
     if len(shown) < len(lines) and legend:
         hidden = sum(isinstance(line, str) for line in lines) - sum(isinstance(lines[p], str) for p in shown)
         short = _legend(view, 0, ascii=ui.ascii)
@@ -77,33 +77,33 @@ def _lay_out(view: ClusterView, ui: UiState, voters: Sequence[NodeId], width: in
 
 def _progress(view: ClusterView, voters: Sequence[NodeId]) -> dict[NodeId, PeerProgress]:
     """Return each voter's progress as tracked by the leader of its side, which may be stale."""
-    found: dict[NodeId, PeerProgress] = {}
+    by_node: dict[NodeId, PeerProgress] = {}
     for side in sorted({view.nodes[v].side for v in voters}):
         leader = leader_of_side(view, side)
         if leader is not None:
-            found.update({peer.node: peer for peer in leader.progress if view.nodes[peer.node].side == side})
-    return found
+            by_node.update({peer.node: peer for peer in leader.progress if view.nodes[peer.node].side == side})
+    return by_node
 
 
-def _axis(frame: _Layout) -> list[list[Span]]:
+def _axis(layout: _Layout) -> list[list[Span]]:
     """Return the rows of log indexes and tick marks above the lanes."""
-    numbers = [" "] * frame.cells
-    ticks = [" "] * frame.cells
-    for index in range(-(-frame.first // STEP) * STEP, frame.first + frame.cells, STEP):
+    numbers = [" "] * layout.cells
+    ticks = [" "] * layout.cells
+    for index in range(-(-layout.first // STEP) * STEP, layout.first + layout.cells, STEP):
         text = str(index)
-        column = index - frame.first
+        column = index - layout.first
         start = column - len(text) + 1
         if start >= 0 and all(cell == " " for cell in numbers[max(0, start - 1) : start]):
             numbers[start : column + 1] = text
             ticks[column] = "╷"
     heads: list[list[Span]] = [
-        [("index".ljust(frame.left), "axis"), ("".join(numbers), "axis")],
-        [(" " * frame.left, ""), ("".join(ticks), "axis")],
+        [("index".ljust(layout.left), "axis"), ("".join(numbers), "axis")],
+        [(" " * layout.left, ""), ("".join(ticks), "axis")],
     ]
-    if frame.columns:
+    if layout.columns:
         heads[0].append(("│ ", "axis"))
         heads[1].append(("│", "axis"))
-        heads[0] += [(HEADINGS[name].ljust(cells), "axis") for name, cells in frame.columns]
+        heads[0] += [(HEADINGS[name].ljust(cells), "axis") for name, cells in layout.columns]
     return heads
 
 
@@ -128,58 +128,58 @@ def _lanes_in_order(view: ClusterView, ui: UiState, voters: Sequence[NodeId]) ->
     for side in sorted({view.nodes[v].side for v in nodes}):
         if lines:
             lines.append(side)
-        here = sorted((v for v in nodes if view.nodes[v].side == side), key=leader_term, reverse=True)
-        lines.extend(here)
+        side_voters = sorted((v for v in nodes if view.nodes[v].side == side), key=leader_term, reverse=True)
+        lines.extend(side_voters)
     return lines
 
 
-def _line(view: ClusterView, ui: UiState, line: NodeId | int, frame: _Layout) -> list[Span]:
-    return _cut_line(view, line, frame) if isinstance(line, int) else _lane(view, ui, line, frame)
+def _line(view: ClusterView, ui: UiState, line: NodeId | int, layout: _Layout) -> list[Span]:
+    return _side_separator(view, line, layout) if isinstance(line, int) else _lane(view, ui, line, layout)
 
 
-def _cut_line(view: ClusterView, side: int, frame: _Layout) -> list[Span]:
+def _side_separator(view: ClusterView, side: int, layout: _Layout) -> list[Span]:
     """Draw the separator above a side, with its quorum status."""
-    here = [v for v in voters_of(view) if view.nodes[v].side == side]
-    alive = [v for v in here if is_running(view.nodes[v])]
+    side_voters = [v for v in voters_of(view) if view.nodes[v].side == side]
+    alive = [v for v in side_voters if is_running(view.nodes[v])]
     verdict = "has a quorum" if len(alive) >= quorum_size(view) else f"needs {quorum_size(view)}"
     text = f"╳ {side_letter(side)}: {len(alive)} of {len(voters_of(view))} voters running, {verdict} "
-    line = f"  ┄┄ {text}".ljust(frame.left + frame.cells, "┄")
-    return [(line[: frame.left + frame.cells], "warn"), *([("│", "axis")] if frame.columns else [])]
+    line = f"  ┄┄ {text}".ljust(layout.left + layout.cells, "┄")
+    return [(line[: layout.left + layout.cells], "warn"), *([("│", "axis")] if layout.columns else [])]
 
 
-def _lane(view: ClusterView, ui: UiState, name: NodeId, frame: _Layout) -> list[Span]:
+def _lane(view: ClusterView, ui: UiState, name: NodeId, layout: _Layout) -> list[Span]:
     node = view.nodes[name]
-    spans = _head(view, ui, node, frame)
+    spans = _head(view, ui, node, layout)
     state = node.state
     if state is None:
-        spans.append(("no report yet"[: frame.cells], "dim"))
-    elif state.last_index < frame.first or (
-        state.commit < frame.first and state.last_index < frame.first + LEAST_CELLS
+        spans.append(("no report yet"[: layout.cells], "dim"))
+    elif state.last_index < layout.first or (
+        state.commit < layout.first and state.last_index < layout.first + LEAST_CELLS
     ):
-        spans += _far_behind(state, frame, ascii=ui.ascii)
+        spans += _far_behind(state, layout, ascii=ui.ascii)
     else:
-        doomed = first_overwritten_index(state, frame.leader)
+        overwritten_from = first_overwritten_index(state, layout.leader)
         used = width_of(spans)
-        for text, style in entry_spans(state, frame.first, frame.cells, doomed, ascii=ui.ascii):
-            spans.append((text[: max(0, frame.left + frame.cells - used)], style))
+        for text, style in entry_spans(state, layout.first, layout.cells, overwritten_from, ascii=ui.ascii):
+            spans.append((text[: max(0, layout.left + layout.cells - used)], style))
             used += len(text)
-    if frame.columns:
-        spans.append((" " * max(0, frame.left + frame.cells - width_of(spans)), ""))
+    if layout.columns:
+        spans.append((" " * max(0, layout.left + layout.cells - width_of(spans)), ""))
         spans.append(("│ ", "axis"))
-        texts = _figures(view, node, frame)
-        spans += [(_cell(texts[name][0], cells), texts[name][1]) for name, cells in frame.columns]
+        texts = _status_columns(view, node, layout)
+        spans += [(_cell(texts[name][0], cells), texts[name][1]) for name, cells in layout.columns]
     return spans
 
 
-def _far_behind(state: NodeState, frame: _Layout, *, ascii: bool) -> list[Span]:
+def _far_behind(state: NodeState, layout: _Layout, *, ascii: bool) -> list[Span]:
     """Draw the last entries of a log that ends before the visible window."""
     if not state.last_index:
-        return [("empty log"[: frame.cells], "dim")]
+        return [("empty log"[: layout.cells], "dim")]
     where = f" ends at {state.last_index}"
-    if frame.cells < TAIL_CELLS + len(where) + 3:
-        return [(f"←{where}"[: frame.cells], "dim")]
+    if layout.cells < TAIL_CELLS + len(where) + 3:
+        return [(f"←{where}"[: layout.cells], "dim")]
     first = max(1, state.last_index - TAIL_CELLS + 1)
-    entries = entry_spans(state, first, TAIL_CELLS + 1, first_overwritten_index(state, frame.leader), ascii=ascii)
+    entries = entry_spans(state, first, TAIL_CELLS + 1, first_overwritten_index(state, layout.leader), ascii=ascii)
     return [("← ", "dim"), *entries, (where, "dim")]
 
 
@@ -187,24 +187,24 @@ def _cell(text: str, cells: int) -> str:
     return text[: cells - 1].ljust(cells)
 
 
-def _head(view: ClusterView, ui: UiState, node: NodeView, frame: _Layout) -> list[Span]:
+def _head(view: ClusterView, ui: UiState, node: NodeView, layout: _Layout) -> list[Span]:
     lab_state = ui.of(LabState)
-    state = frame.states[node.node]
+    state = layout.states[node.node]
     picked = node.node == lab_state.cursor
     marked = node.node in lab_state.marked
     spans: list[Span] = [(("▸" if picked else "•" if marked else " ") + " ", "cursor" if picked else "marked")]
     if is_partitioned(view):
         letter = side_letter(node.side)
         spans.append((f"{letter} ", f"side.{letter.lower()}"))
-    spans.append((f"{node.node} ".ljust(frame.left - width_of(spans) - 2), "title" if picked else ""))
+    spans.append((f"{node.node} ".ljust(layout.left - width_of(spans) - 2), "title" if picked else ""))
     spans.append((shape(state, ui.ascii) + " ", state))
     return spans
 
 
-def _figures(view: ClusterView, node: NodeView, frame: _Layout) -> dict[str, Span]:
+def _status_columns(view: ClusterView, node: NodeView, layout: _Layout) -> dict[str, Span]:
     """Return the text and style of each column on the right, by key."""
     state = node.state
-    progress = frame.progress.get(node.node)
+    progress = layout.progress.get(node.node)
     vote = "" if state is None or state.vote is None else ("self" if state.vote == node.node else state.vote)
     return {
         "next": (str(progress.next_index) if progress else "–", ""),

@@ -59,7 +59,7 @@ def _table(view: ClusterView, ui: UiState, leader: NodeState, width: int, height
     links = faulty_links(view)
     for place in shown:
         peer = peers[place]
-        spans = _figures(view, ui, leader, peer, states.get(peer.node, "starting"))
+        spans = _follower_spans(view, ui, leader, peer, states.get(peer.node, "starting"))
         if width >= NARROW:
             spans.insert(-2, (f"{peer.next_index:>8}", ""))
             spans.append((f"{peer.state:<10}", "warn" if peer.state == "probe" else "dim"))
@@ -75,19 +75,19 @@ def _title(view: ClusterView, leader: NodeState, width: int) -> list[Span]:
     holding = 1 + sum(peer.match_index >= leader.commit for peer in leader.progress)
     voters = len(voters_of(view))
     quorum = quorum_size(view)
-    heard = has_quorum_contact(view, leader)
-    held = f" · commit {leader.commit} on {count(holding, 'node')}"
+    has_contact = has_quorum_contact(view, leader)
+    commit_note = f" · commit {leader.commit} on {count(holding, 'node')}"
     group = f" is the leader in term {leader.term}: {count(voters, 'voter')}, quorum {quorum}"
-    warning = " · no quorum contact, cannot commit" if not heard else ""
-    if len(leader.node + group + held + warning) > width:
+    warning = " · no quorum contact, cannot commit" if not has_contact else ""
+    if len(leader.node + group + commit_note + warning) > width:
         group = f" term {leader.term} · quorum {quorum} of {voters}"
     spans: list[Span] = [
-        (leader.node, "leader" if heard else "stale"),
+        (leader.node, "leader" if has_contact else "stale"),
         (group, ""),
-        (held, "" if holding >= quorum else "warn"),
+        (commit_note, "" if holding >= quorum else "warn"),
     ]
-    if not heard:
-        if len(leader.node + group + held + warning) > width:
+    if not has_contact:
+        if len(leader.node + group + commit_note + warning) > width:
             spans.pop()
         spans.append((warning, "bad"))
     elif width >= 112:
@@ -100,7 +100,7 @@ def _lag(leader: NodeState, peer: PeerProgress) -> int | None:
     return None if leader.last_index and not peer.match_index else leader.last_index - peer.match_index
 
 
-def _figures(view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, state: str) -> list[Span]:
+def _follower_spans(view: ClusterView, ui: UiState, leader: NodeState, peer: PeerProgress, state: str) -> list[Span]:
     lag = _lag(leader, peer)
     counts = peer.match_index >= leader.commit
     picked = peer.node == ui.of(LabState).cursor

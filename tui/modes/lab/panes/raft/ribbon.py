@@ -23,7 +23,12 @@ TERMS_SHOWN = 6
 
 
 class Gap(NamedTuple):
-    """A period without a leader. `before` is the term that ended it. `ended_us` and `before` are 0 while it lasts."""
+    """A period without a leader.
+
+    Attributes:
+        ended_us: When a leader was elected, or 0 if there is still none.
+        before: The term of that leader, or 0.
+    """
 
     began_us: Micros
     ended_us: Micros
@@ -42,40 +47,41 @@ def rows(view: ClusterView, ui: UiState, width: int, height: int) -> list[Row]:
         drawn.append(_summary(view, gaps))
     room = height - len(drawn)
     if height >= 3 and room > 0:
-        drawn += [_term_row(view, reign, gaps) for reign in reversed(view.reigns[-room:])]
+        drawn += [_term_row(view, leader_term, gaps) for leader_term in reversed(view.reigns[-room:])]
     return fit(drawn, width, height, ascii=ui.ascii)
 
 
 def gaps_of(view: ClusterView) -> list[Gap]:
     """Return the periods without a leader since the lab started, or since the oldest retained term."""
     zero = view.lab.at_us if view.lab is not None else 0
-    reigns = view.reigns
-    if not reigns:
+    leader_terms = view.reigns
+    if not leader_terms:
         return [Gap(zero, 0, 0)]
     # The history is bounded, so the gap before the oldest term is known only if no term was dropped.
-    oldest_known = len(reigns) < LEADER_TERMS_MAX and zero < reigns[0].began_us
-    gaps = [Gap(zero, reigns[0].began_us, reigns[0].term)] if oldest_known else []
+    oldest_known = len(leader_terms) < LEADER_TERMS_MAX and zero < leader_terms[0].began_us
+    gaps = [Gap(zero, leader_terms[0].began_us, leader_terms[0].term)] if oldest_known else []
     gaps += [
-        Gap(one.ended_us, other.began_us, other.term)
-        for one, other in pairwise(reigns)
-        if one.ended_us < other.began_us
+        Gap(earlier.ended_us, later.began_us, later.term)
+        for earlier, later in pairwise(leader_terms)
+        if earlier.ended_us < later.began_us
     ]
-    if reigns[-1].ended_us and not view.closed:
-        gaps.append(Gap(reigns[-1].ended_us, 0, 0))
+    if leader_terms[-1].ended_us and not view.closed:
+        gaps.append(Gap(leader_terms[-1].ended_us, 0, 0))
     return gaps
 
 
 def _time_shown(view: ClusterView) -> Micros:
     """Return the timeline's duration, rounded up to 10 s so that the scale does not change every frame."""
     zero = view.lab.at_us if view.lab is not None else 0
-    lived = view.now_us - zero
-    since = view.now_us - view.reigns[-min(TERMS_SHOWN, len(view.reigns))].began_us if view.reigns else lived
+    uptime_us = view.now_us - zero
+    since = view.now_us - view.reigns[-min(TERMS_SHOWN, len(view.reigns))].began_us if view.reigns else uptime_us
     wanted = min(WINDOW_MOST_US, max(WINDOW_LEAST_US, since + 2 * SECOND_US))
     stepped = -(-wanted // (10 * SECOND_US)) * 10 * SECOND_US
-    return max(SECOND_US, min(stepped, lived))
+    return max(SECOND_US, min(stepped, uptime_us))
 
 
 def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> list[Span]:
+    """Draw the timeline row: a bar for each leader term, labelled with its term and node, and the gaps."""
     head = "leader "
     tail = "▶ now" if not view.closed else " end"
     if ascii:
@@ -88,40 +94,53 @@ def _ribbon(view: ClusterView, gaps: list[Gap], width: int, *, ascii: bool) -> l
     def column(at_us: Micros) -> int:
         return min(cells, max(0, (at_us - first) * cells // span))
 
-    for reign in view.reigns:
-        end = reign.ended_us or view.now_us
+    for leader_term in view.reigns:
+        end = leader_term.ended_us or view.now_us
         if end > first:
             _paint_term(
-                view, reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells, ascii=ascii
+                view,
+                leader_term,
+                paint,
+                column(leader_term.began_us),
+                column(end) if leader_term.ended_us else cells,
+                ascii=ascii,
             )
     for gap in gaps:
         end = gap.ended_us or view.now_us
         if end > first:
             _paint_gap(gap, end, paint, column(gap.began_us), column(end), ascii=ascii)
-    for reign in view.reigns:  # draw labels last, so that a gap cannot overwrite their first character
-        end = reign.ended_us or view.now_us
+    for leader_term in view.reigns:  # draw labels last, so that a gap cannot overwrite their first character
+        end = leader_term.ended_us or view.now_us
         if end > first:
-            _write_name(reign, paint, column(reign.began_us), column(end) if reign.ended_us else cells)
+            _write_name(
+                leader_term, paint, column(leader_term.began_us), column(end) if leader_term.ended_us else cells
+            )
     return [(head, "axis"), *_merge_spans(paint), (tail, "axis")]
 
 
-def _paint_term(view: ClusterView, reign: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool) -> None:
-    style = term_style(reign.term)
-    node = view.nodes.get(reign.node)
+def _paint_term(
+    view: ClusterView, leader_term: LeaderTerm, paint: list[Span], start: int, stop: int, *, ascii: bool
+) -> None:
+    style = term_style(leader_term.term)
+    node = view.nodes.get(leader_term.node)
     for cell in range(start, stop):
         paint[cell] = ("=" if ascii else "━", style)
-    if not reign.ended_us and node is not None and not is_running(node):
+    if not leader_term.ended_us and node is not None and not is_running(node):
         # The node still has the leader role, but its process is not running.
         share = max(
-            1, min(stop - start, (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - reign.began_us))
+            1,
+            min(
+                stop - start,
+                (stop - start) * (view.now_us - node.since_us) // max(1, view.now_us - leader_term.began_us),
+            ),
         )
         for cell in range(stop - share, stop):
             paint[cell] = ("-" if ascii else "╍", "paused")
 
 
-def _write_name(reign: LeaderTerm, paint: list[Span], start: int, stop: int) -> None:
-    style = term_style(reign.term)
-    label = f"{reign.term} {reign.node} "
+def _write_name(leader_term: LeaderTerm, paint: list[Span], start: int, stop: int) -> None:
+    style = term_style(leader_term.term)
+    label = f"{leader_term.term} {leader_term.node} "
     free = [cell for cell in range(start, stop) if paint[cell][1] == style]
     if len(free) > len(label):
         for cell, letter in zip(free, label, strict=False):
@@ -151,7 +170,7 @@ def _merge_spans(paint: list[Span]) -> list[Span]:
 
 
 def _axis(view: ClusterView, width: int) -> list[Span]:
-    assert view.lab is not None, "asked only of an opened lab"
+    assert view.lab is not None, "the lab has started"
     span = _time_shown(view)
     begin = clock(view.now_us - span, view.lab.at_us)
     end = clock(view.now_us, view.lab.at_us)
@@ -176,22 +195,24 @@ def _summary(view: ClusterView, gaps: list[Gap]) -> list[Span]:
     return [(totals, "dim")]
 
 
-def _term_row(view: ClusterView, reign: LeaderTerm, gaps: list[Gap]) -> list[Span]:
-    before = next((gap for gap in gaps if gap.before == reign.term), None)
-    lasted = duration((reign.ended_us or view.now_us) - reign.began_us)
+def _term_row(view: ClusterView, leader_term: LeaderTerm, gaps: list[Gap]) -> list[Span]:
+    before = next((gap for gap in gaps if gap.before == leader_term.term), None)
+    lasted = duration((leader_term.ended_us or view.now_us) - leader_term.began_us)
     spans: list[Span] = [
-        (f"term {reign.term:<4}", term_style(reign.term)),
-        (f" {reign.node:<4}", "title"),
-        (f" was leader for {lasted}" if reign.ended_us else f" leader for {lasted}", ""),
+        (f"term {leader_term.term:<4}", term_style(leader_term.term)),
+        (f" {leader_term.node:<4}", "title"),
+        (f" was leader for {lasted}" if leader_term.ended_us else f" leader for {lasted}", ""),
     ]
-    node = view.nodes.get(reign.node)
-    if not reign.ended_us and node is not None and not is_running(node):
+    node = view.nodes.get(leader_term.node)
+    if not leader_term.ended_us and node is not None and not is_running(node):
         spans.append((f", {node.process} for {duration(view.now_us - node.since_us)}", "paused"))
     if before is not None:
-        took = duration(before.ended_us - before.began_us)
+        gap_length = duration(before.ended_us - before.began_us)
         first = before.began_us == (view.lab.at_us if view.lab else 0)
-        text, style = (f"first election took {took}", "dim") if first else (f"after {took} without a leader", "warn")
+        text, style = (
+            (f"first election took {gap_length}", "dim") if first else (f"after {gap_length} without a leader", "warn")
+        )
         spans.append((f" · {text}", style))
-    elif highest_term(view) < reign.term:
+    elif highest_term(view) < leader_term.term:
         spans.append((" · not yet reported by any node", "dim"))
     return spans
