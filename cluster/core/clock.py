@@ -36,9 +36,9 @@ class NodeClock:
 
     def until(self, deadline_us: Micros, true_now_us: Micros) -> Micros:
         """Return the true time that remains until protocol time reaches `deadline_us`, or 0 if it has passed."""
-        left_us = deadline_us - self.now(true_now_us)
+        remaining_us = deadline_us - self.now(true_now_us)
         # Rounded up: a timer that fires a microsecond early would only have to be armed again.
-        return 0 if left_us <= 0 else int(left_us / self._drift) + 1
+        return 0 if remaining_us <= 0 else int(remaining_us / self._drift) + 1
 
     def offset_us(self, true_now_us: Micros) -> Micros:
         """Return how far the node's clock is ahead of true time: skew plus accumulated drift."""

@@ -48,21 +48,22 @@ class PendingProposals:
         """Handle the general case, in which runs do not align with the applied range."""
         runs = self._runs
         end = first + len(replies)
-        settled: list[tuple[Token, Reply]] = []
+        resolved: list[tuple[Token, Reply]] = []
         while runs and runs[0][0] < end:
             start, tokens = runs.popleft()
             if start + len(tokens) > end:
                 runs.appendleft((end, tokens[end - start :]))
                 tokens = tokens[: end - start]
-            settled += [
-                (token, replies[at - first] if at >= first else SKIPPED) for at, token in enumerate(tokens, start)
+            resolved += [
+                (token, replies[index - first] if index >= first else SKIPPED)
+                for index, token in enumerate(tokens, start)
             ]
-        self._count -= len(settled)
-        return settled
+        self._count -= len(resolved)
+        return resolved
 
     def abandon_all(self) -> list[Token]:
         """Remove and return all waiting clients, oldest first. Called when leadership is lost."""
-        tokens = [token for _, some in self._runs for token in some]
+        tokens = [token for _, run_tokens in self._runs for token in run_tokens]
         self._runs.clear()
         self._count = 0
         return tokens

@@ -85,7 +85,8 @@ class Replica:
     """The state machine of one node.
 
     `members` lists all nodes, and `voters` the initial Raft voters. `generation` is the gossip generation. `hard`,
-    `entries`, `snapshot` and `base` are the state recovered from disk (see `Raft`).
+    `entries`, `snapshot` and `base` are the state recovered from disk (see `Raft`). `dice` is the random number
+    generator.
 
     Attributes:
         raft: None on an observer, until it receives its first Raft message.
@@ -368,11 +369,11 @@ class Replica:
 
     # ---- watches ---------------------------------------------------------------------------------------------
 
-    def _handle_watch_request(self, token: int, order: WatchRequest, effects: list[Effect]) -> None:
-        if isinstance(order, Watch):
-            _add_watch_replies([self._watches.open(token, order, self.store)], effects)
-        elif isinstance(order, Acknowledge):
-            self._watches.acknowledge(token, order.batches)
+    def _handle_watch_request(self, token: int, request: WatchRequest, effects: list[Effect]) -> None:
+        if isinstance(request, Watch):
+            _add_watch_replies([self._watches.open(token, request, self.store)], effects)
+        elif isinstance(request, Acknowledge):
+            self._watches.acknowledge(token, request.batches)
         else:
             _add_watch_replies(self._watches.close(token, self.store), effects)
         _add_watch_replies(self._watches.advance(self.store), effects)
@@ -413,8 +414,8 @@ def _add_raft_effects(ready: Ready, effects: list[Effect]) -> None:
         effects += [Report(event) for event in ready.events]
 
 
-def _add_watch_replies(notices: list[WatchReply], effects: list[Effect]) -> None:
-    effects.extend(SendReply(notice.token, notice.reply, notice.more) for notice in notices)
+def _add_watch_replies(replies: list[WatchReply], effects: list[Effect]) -> None:
+    effects.extend(SendReply(watch_reply.token, watch_reply.reply, watch_reply.more) for watch_reply in replies)
 
 
 INPUT_HANDLERS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]] = {

@@ -49,9 +49,9 @@ _member_decoder = msgspec.json.Decoder(Member)
 class RingStoreNode:
     """The state machine of one ring store node.
 
-    `ring` holds the members known from the incident spec or from disk, including this node. `life` is the generation
-    number, which increases on every start. `seeds` are the nodes to contact in the shadow round: pass () to wait for a
-    registry to supply them (`SeedsDiscovered`), or None to skip the shadow round and trust `ring`.
+    `ring` holds the members known from the incident spec or from disk, including this node. `generation` increases on
+    every start. `seeds` are the nodes to contact in the shadow round: pass () to wait for a registry to supply them
+    (`SeedsDiscovered`), or None to skip the shadow round and trust `ring`.
     """
 
     def __init__(
@@ -60,14 +60,14 @@ class RingStoreNode:
         ring: Ring,
         policy: Policy,
         rng: Rng,
-        life: int,
+        generation: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, store.Hint] | None = None,
         seeds: Iterable[NodeId] | None = None,
     ) -> None:
         self.node = node
-        self.store = RingStore(node, ring, policy.ringstore, rng, life, rows, hints)
-        self.gossip = Gossip(node, ring, life, policy.gossip, rng)
+        self.store = RingStore(node, ring, policy.ringstore, rng, generation, rows, hints)
+        self.gossip = Gossip(node, ring, generation, policy.gossip, rng)
         self.detector = FailureDetector(policy.detect, [member for member in ring if member != node])
         self._others = tuple(member for member in ring if member != node)
         # The gossiped ring entries that were already passed to the store, by (author, key).
@@ -193,9 +193,11 @@ class RingStoreNode:
         the views of the ring would never converge. A node that is not serving accepts its own removal from any author,
         because its list of members may be stale.
         """
-        member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
+        is_member = self.store.placement.ring[author].standing in (MemberStatus.NORMAL, MemberStatus.LEAVING)
         return (
-            member or not key.startswith(REMOVAL_KEY) or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.serves)
+            is_member
+            or not key.startswith(REMOVAL_KEY)
+            or (key == f"{REMOVAL_KEY}/{self.node}" and not self.store.serves)
         )
 
     def _decode_ring_entry(self, author: NodeId, key: str, text: str) -> Iterator[store.StoreInput]:

@@ -122,17 +122,17 @@ class FramedConnection(asyncio.Protocol, Generic[T]):
 
 
 class CallbackConnection(FramedConnection[T]):
-    """A connection that calls `heard(connection, message)` for each message and `over(connection)` when it ends."""
+    """A connection that calls `on_message(connection, message)` per message and `on_end(connection)` when it ends."""
 
     def __init__(
         self,
         codec: Codec[T],
-        heard: Callable[[CallbackConnection[T], T], None],
-        over: Callable[[CallbackConnection[T]], None],
+        on_message: Callable[[CallbackConnection[T], T], None],
+        on_end: Callable[[CallbackConnection[T]], None],
     ) -> None:
         super().__init__(codec)
-        self._on_message = heard
-        self._on_end = over
+        self._on_message = on_message
+        self._on_end = on_end
 
     def received(self, message: T) -> None:
         self._on_message(self, message)

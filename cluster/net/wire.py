@@ -98,17 +98,17 @@ def encode_event_frames(events: tuple[Event, ...]) -> list[bytes]:
 
 def encode_history_frames(lines: tuple[HistoryLine, ...]) -> list[bytes]:
     """Encode history lines in order as one `History` frame, or as several if one would be too large."""
-    return _encode_in_frames(lambda some: History(some, ()), lines)
+    return _encode_in_frames(lambda batch: History(batch, ()), lines)
 
 
-def _encode_in_frames(message: Callable[[tuple[Item, ...]], Any], items: tuple[Item, ...]) -> list[bytes]:
+def _encode_in_frames(build_message: Callable[[tuple[Item, ...]], Any], items: tuple[Item, ...]) -> list[bytes]:
     try:
-        return [CONTROL.encode(message(items))]
+        return [CONTROL.encode(build_message(items))]
     except ProtocolError:
         if len(items) == 1:
             raise
     middle = len(items) // 2
-    return _encode_in_frames(message, items[:middle]) + _encode_in_frames(message, items[middle:])
+    return _encode_in_frames(build_message, items[:middle]) + _encode_in_frames(build_message, items[middle:])
 
 
 def decode_replies(body: bytes) -> tuple[ClientReply, ...]:

@@ -51,9 +51,9 @@ class BreakpointInbox:
     def take(self) -> Iterator[ReplicaInput | NumberedOrder]:
         """Yield the next step's inputs. At a breakpoint, requeue the rest and raise `BreakpointHit`."""
         inputs = self.inbox.take()
-        for at, input in enumerate(inputs):
+        for position, input in enumerate(inputs):
             if self._recorder.recent_steps is not None and self._matches_recent_step():
-                raise self._stop(inputs[at:])
+                raise self._stop(inputs[position:])
             if isinstance(input, FromPeer | FromGossip):
                 if input is self._stopped_before:
                     self._stopped_before = None
@@ -65,7 +65,7 @@ class BreakpointInbox:
                         continue
                 elif self._matches_message(input):
                     self._stopped_before = input
-                    raise self._stop(inputs[at:], input)
+                    raise self._stop(inputs[position:], input)
             yield input
         if self._recorder.recent_steps is not None and self._matches_recent_step():
             raise self._stop(())
@@ -76,9 +76,9 @@ class BreakpointInbox:
         self._drop_on_resume = lose and self._stopped_before is not None
 
     def _stop(
-        self, unread: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
+        self, unhandled: Sequence[ReplicaInput | NumberedOrder], before: FromPeer | FromGossip | None = None
     ) -> BreakpointHit:
-        self.inbox.put_back(unread)
+        self.inbox.put_back(unhandled)
         self.is_stopped = True
         caught = BreakpointReached(self._recorder.replica.node, self.version)
         return BreakpointHit(
@@ -91,7 +91,7 @@ class BreakpointInbox:
         return any(stops_before(pattern, node, input, leader) for pattern in self.patterns)
 
     def _matches_recent_step(self) -> bool:
-        turns = self._recorder.recent_steps or []
+        steps = self._recorder.recent_steps or []
         self._recorder.recent_steps = []
         leader = self._recorder.replica.leader_hint
-        return any(stops_after(pattern, turn, leader) for turn in turns for pattern in self.patterns)
+        return any(stops_after(pattern, step, leader) for step in steps for pattern in self.patterns)

@@ -20,7 +20,7 @@ from cluster.node.inbox import Inbox
 
 INFLIGHT_MAX: Final = 1_024
 # Replaces a reply, such as a large scan, that does not fit in one frame.
-_ANSWER_TOO_LARGE = "the answer does not fit a frame: ask for fewer keys"
+_REPLY_TOO_LARGE = "the answer does not fit a frame: ask for fewer keys"
 _WATCH_COMMANDS: Final = frozenset({Acknowledge, Unwatch})
 
 
@@ -77,13 +77,13 @@ class ClientPort:
             self._sessions_to_flush[session] = None
         session.replies.append(wire.ClientReply(request.id, Reply("fail", error=error)))
 
-    def _forward_watch_command(self, session: ClientSession, order: Acknowledge | Unwatch) -> None:
+    def _forward_watch_command(self, session: ClientSession, command: Acknowledge | Unwatch) -> None:
         """Queue a watch command under the watch's token. Ignore it if the watch has ended."""
-        token = session.watches.get(order.watch)
+        token = session.watches.get(command.watch)
         if token is not None:
-            if isinstance(order, Unwatch):
-                session.watches[order.watch] = None  # cancel only once; the id stays reserved until the watch ends
-            self._inbox.add_watch_command(token, order)
+            if isinstance(command, Unwatch):
+                session.watches[command.watch] = None  # cancel only once; the id stays reserved until the watch ends
+            self._inbox.add_watch_command(token, command)
 
     def reply(self, token: int, reply: Reply, more: bool = False) -> None:
         """Buffer a reply until `flush`, or drop it if the client has left. `more` keeps the request open."""
@@ -126,6 +126,7 @@ class ClientSession:
         self._transport = transport
 
     def bodies(self, bodies: list[bytes]) -> None:
+        """Decode the frames from one read, and submit their requests."""
         self._port.submit(self, wire.REQUEST.decode_bodies(bodies))
         if len(self.replies) > INFLIGHT_MAX:
             self.flush()  # under a flood, rejections must not accumulate until the step ends
@@ -136,6 +137,7 @@ class ClientSession:
         self.replies.clear()
 
     def paused(self, paused: bool) -> None:
+        """Stop reading from the client while its write buffer is full, and resume afterwards."""
         if paused:
             self._transport.pause_reading()
         else:
@@ -157,4 +159,4 @@ def _encode_single_reply(reply: wire.ClientReply) -> bytes:
     try:
         return wire.CLIENT.encode(reply)
     except ProtocolError:
-        return wire.CLIENT.encode(wire.ClientReply(reply.id, Reply("fail", error=_ANSWER_TOO_LARGE)))
+        return wire.CLIENT.encode(wire.ClientReply(reply.id, Reply("fail", error=_REPLY_TOO_LARGE)))

@@ -53,18 +53,21 @@ _STEP_REPORTS_BYTES_MAX: Final = FRAME_BYTES_MAX - 1_024
 class ControlLink(asyncio.Protocol):
     """The connection to the supervisor.
 
-    `obey` receives each incoming message. `end` is called once on disconnect, with the error or "" for a plain EOF.
+    `on_message` receives each incoming message. `on_close` is called once on disconnect, with the error, or with ""
+    for a plain EOF.
     """
 
-    def __init__(self, node: NodeId, obey: Callable[[MessageToNode], None], end: Callable[[str], None]) -> None:
+    def __init__(
+        self, node: NodeId, on_message: Callable[[MessageToNode], None], on_close: Callable[[str], None]
+    ) -> None:
         self.telemetry_lost = 0
         self._node = node
-        self._on_message = obey
-        self._on_close = end
+        self._on_message = on_message
+        self._on_close = on_close
         self._splitter = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_full = False
-        self._urgent: deque[NodeEvent] = deque()
+        self._events: deque[NodeEvent] = deque()
         self._has_urgent_event = False  # the queue holds more than checker evidence
         self._flushed_us: Micros = 0
         self._events_dropped = 0
@@ -80,11 +83,11 @@ class ControlLink(asyncio.Protocol):
 
     def queue_evidence(self, event: NodeEvent) -> None:
         """Queue an event that may be delayed by up to `EVIDENCE_US`."""
-        if len(self._urgent) >= URGENT_MAX:
+        if len(self._events) >= URGENT_MAX:
             self._events_dropped += 1
             self.telemetry_lost += 1
             return
-        self._urgent.append(event)
+        self._events.append(event)
 
     def queue_state(self, state: NodeState) -> None:
         """Queue the newest state, replacing one that has not been sent."""
@@ -95,7 +98,7 @@ class ControlLink(asyncio.Protocol):
     def flush_if_due(self, now_us: Micros) -> None:
         """Flush at the end of a step, unless the queue holds only evidence that can still wait."""
         if (
-            (self._urgent and (self._has_urgent_event or now_us - self._flushed_us >= EVIDENCE_US))
+            (self._events and (self._has_urgent_event or now_us - self._flushed_us >= EVIDENCE_US))
             or self._events_dropped
             or self._state is not None
         ):
@@ -105,7 +108,7 @@ class ControlLink(asyncio.Protocol):
     def flush(self) -> None:
         """Send queued telemetry until the socket buffer is full."""
         self._has_urgent_event = False
-        while not self._is_buffer_full and (self._urgent or self._state is not None or self._events_dropped):
+        while not self._is_buffer_full and (self._events or self._state is not None or self._events_dropped):
             self._write(Batch(tuple(self._next_events())))
 
     def send_step_reports(self, body: bytes) -> None:
@@ -116,19 +119,19 @@ class ControlLink(asyncio.Protocol):
         self._write(TraceBatch(self._node, body, self._step_reports_missed))
         self._step_reports_missed = 0
 
-    def report_breakpoint(self, caught: BreakpointReached) -> None:
+    def report_breakpoint(self, hit: BreakpointReached) -> None:
         """Report a breakpoint hit immediately, because the other nodes keep running until the supervisor knows."""
-        self._write(caught)
+        self._write(hit)
 
     def _next_events(self) -> list[NodeEvent]:
         events: list[NodeEvent] = []
-        while self._urgent and len(events) < BATCH_MAX:
-            events.append(self._urgent.popleft())
-        if not self._urgent and self._events_dropped:
+        while self._events and len(events) < BATCH_MAX:
+            events.append(self._events.popleft())
+        if not self._events and self._events_dropped:
             # The marker goes at the gap: after all events that were queued before the limit was reached.
             events.append(TelemetryLost(self._node, true_us(), self._events_dropped))
             self._events_dropped = 0
-        if not self._urgent and self._state is not None:
+        if not self._events and self._state is not None:
             events.append(self._state)
             self._state = None
         return events
@@ -137,10 +140,10 @@ class ControlLink(asyncio.Protocol):
         if self._transport is not None and not self._transport.is_closing():
             self._transport.write(wire.CONTROL.encode(message))
 
-    def send_command_result(self, request: int, refused: str, passing: bool) -> None:
+    def send_command_result(self, request: int, rejection: str, is_transient: bool) -> None:
         """Send the result of a command immediately, after the events that it caused."""
         self.flush()
-        self._write(OrderResult(request, refused, passing))
+        self._write(OrderResult(request, rejection, is_transient))
 
     # ---- the connection
 
@@ -178,19 +181,19 @@ class ControlLink(asyncio.Protocol):
         self.flush()
 
     def close(self) -> None:
-        """Close the connection once buffered data is sent, without calling `end`."""
+        """Close the connection once buffered data is sent, without calling `on_close`."""
         self._on_close = _ignore_end
         if self._transport is not None:
             self._transport.close()
 
     def _finish(self, reason: str) -> None:
-        end = self._on_close
+        on_close = self._on_close
         self._on_close = _ignore_end
-        end(reason)
+        on_close(reason)
 
 
 def _ignore_end(reason: str) -> None:
-    """Replace the `end` callback once it must no longer be called."""
+    """Replace the `on_close` callback once it must no longer be called."""
 
 
 async def connect(link: ControlLink, path: str, epoch: int) -> None:

@@ -31,15 +31,15 @@ class DatagramSender(Protocol):
 
 
 class GossipEndpoint(asyncio.DatagramProtocol):
-    """The node's UDP endpoint. `hear(sender, message)` receives authenticated messages addressed to this node."""
+    """The node's UDP endpoint. `on_message(sender, message)` receives authenticated messages addressed to this node."""
 
     def __init__(
-        self, identity: Identity, hear: Callable[[NodeId, GossipMessage], None], complaints: WarningLog
+        self, identity: Identity, on_message: Callable[[NodeId, GossipMessage], None], warnings: WarningLog
     ) -> None:
         self.overflowed = 0
         self._identity = identity
-        self._deliver_message = hear
-        self._warnings = complaints
+        self._deliver_message = on_message
+        self._warnings = warnings
         self._transport: DatagramSender | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -49,8 +49,8 @@ class GossipEndpoint(asyncio.DatagramProtocol):
 
     def seal(self, to: NodeId, message: GossipMessage) -> bytes:
         """Encode and sign a datagram for `to`. Raises `ProtocolError` if it is too large."""
-        me = self._identity
-        return wire.encode_datagram(me.secret, wire.GossipDatagram(me.node, to, me.epoch, message))
+        identity = self._identity
+        return wire.encode_datagram(identity.secret, wire.GossipDatagram(identity.node, to, identity.epoch, message))
 
     def send(self, to: NodeId, data: bytes) -> None:
         """Send a signed datagram, or drop and count it if the buffer is full."""
@@ -69,7 +69,9 @@ class GossipEndpoint(asyncio.DatagramProtocol):
             self._warnings.add("garbage", f"datagram ignored: {error}")
             return
         if datagram.target != self._identity.node or datagram.sender not in self._identity.members:
-            self._warnings.add("stray", f"datagram ignored: {datagram.sender!r} to {datagram.target!r}")
+            self._warnings.add(
+                "stray", f"datagram ignored: unexpected sender or target ({datagram.sender!r} to {datagram.target!r})"
+            )
             return
         self._deliver_message(datagram.sender, datagram.message)
 

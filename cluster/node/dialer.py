@@ -26,11 +26,11 @@ BUFFER_BYTES_HIGH: Final = 256 * 1024
 class Dialer:
     """Maintains the connection to `peer` for its `SendQueue`."""
 
-    def __init__(self, identity: Identity, peer: NodeId, complaints: WarningLog, rng: Rng) -> None:
+    def __init__(self, identity: Identity, peer: NodeId, warnings: WarningLog, rng: Rng) -> None:
         self.peer = peer
         self.send_queue = SendQueue()
         self._identity = identity
-        self._warnings = complaints
+        self._warnings = warnings
         self._rng = rng
         self._redial_requested = asyncio.Event()
 
@@ -53,18 +53,18 @@ class Dialer:
     async def _attempt(self) -> bool:
         """Run one connection until it closes. Return whether the peer accepted the handshake."""
         loop = asyncio.get_running_loop()
-        link = OutboundConnection(self, self._identity, self._warnings)
+        connection = OutboundConnection(self, self._identity, self._warnings)
         self._redial_requested.clear()
         try:
             async with asyncio.timeout(HANDSHAKE_TIMEOUT_S):
-                await loop.create_connection(lambda: link, self._identity.host, self._identity.members[self.peer])
+                await loop.create_connection(lambda: connection, self._identity.host, self._identity.members[self.peer])
         except (OSError, TimeoutError):
             return False  # the peer is down; the caller retries
         try:
-            await link.gone
+            await connection.gone
         finally:
-            link.transport.abort()
-        return link.accepted
+            connection.transport.abort()
+        return connection.accepted
 
     async def _pause(self, pause_s: float) -> None:
         try:
@@ -77,10 +77,10 @@ class Dialer:
 class OutboundConnection(asyncio.Protocol):
     """One connection of a `Dialer`. It performs the connecting side of the handshake."""
 
-    def __init__(self, dialer: Dialer, identity: Identity, complaints: WarningLog) -> None:
+    def __init__(self, dialer: Dialer, identity: Identity, warnings: WarningLog) -> None:
         self._dialer = dialer
         self._identity = identity
-        self._warnings = complaints
+        self._warnings = warnings
         self._splitter = FrameSplitter(HANDSHAKE_BYTES_MAX)
         self._deadline: asyncio.TimerHandle | None = None
         self.transport: asyncio.Transport
@@ -118,9 +118,9 @@ class OutboundConnection(asyncio.Protocol):
             self.gone.set_result(None)
 
     def _handle_handshake(self, message: wire.Handshake) -> None:
-        me = self._identity
+        identity = self._identity
         if isinstance(message, wire.Challenge) and not self.accepted:
-            proof = wire.prove(me.secret, message.nonce, "peer", me.node, me.epoch)
+            proof = wire.prove(identity.secret, message.nonce, "peer", identity.node, identity.epoch)
             self.transport.write(wire.HANDSHAKE.encode(proof))
         elif isinstance(message, wire.Accepted) and not self.accepted and message.name == self._dialer.peer:
             self._cancel_deadline()

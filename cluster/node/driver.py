@@ -56,7 +56,11 @@ PROPOSALS_UNDER_LOAD = 8
 
 
 class Driver:
-    """Connects a replica to its clock, transport, storage and telemetry. `broken` is called on an internal error."""
+    """Connects a replica to its clock, transport, storage and telemetry.
+
+    Three clocks are involved. `at_us` is the machine clock (`true_us`). `now_us` is lab time, which stops while the lab
+    is frozen. `now` is the node's own time: lab time with injected skew and drift.
+    """
 
     def __init__(
         self,
@@ -66,9 +70,9 @@ class Driver:
         freeze_gap_us: Micros,
         lab_clock: LabClock,
         shim: FaultShim,
-        complaints: WarningLog,
+        warnings: WarningLog,
         control: ControlLink,
-        broken: Callable[[BaseException], None],
+        on_internal_error: Callable[[BaseException], None],
     ) -> None:
         self._lab_clock = lab_clock
         self._machine_time_us = true_us()  # the latest reading of the machine clock
@@ -78,11 +82,11 @@ class Driver:
         self._replica = replica
         self._epoch = epoch
         self._shim = shim
-        self._warnings = complaints
+        self._warnings = warnings
         self._control = control
-        self._on_internal_error = broken
+        self._on_internal_error = on_internal_error
         self._clock = NodeClock(now_us)
-        self._freeze_watch = PauseDetector(freeze_gap_us, now_us)
+        self._pause_detector = PauseDetector(freeze_gap_us, now_us)
         self._round_trips = RttEstimator()
         self._loop = asyncio.get_running_loop()
         self._is_step_scheduled = False
@@ -142,11 +146,11 @@ class Driver:
         self._replica.retune(policy)
         self.wake()
 
-    def record(self, tell: ReportSink | None, begins: str = RECORD) -> None:
-        """Start passing step reports to `tell`, or stop if it is None. Call this between steps.
+    def record(self, sink: ReportSink | None, first_step_kind: str = RECORD) -> None:
+        """Start passing step reports to `sink`, or stop if it is None. Call this between steps.
 
         Recording wraps the replica and the transport, and breakpoints wrap the inbox, so the step code is unaware of
-        both. `begins` is `START` if the process has not run a step yet.
+        both. `first_step_kind` is `START` if the process has not run a step yet.
         """
         if self._recorder is not None:
             self.resume(lose=False)
@@ -155,9 +159,9 @@ class Driver:
             if self._breakpoints is not None:
                 self.inbox = self._breakpoints.inbox
             self._recorder = self._breakpoints = self._shim.lost = self._shim.doubled = None
-        if tell is not None:
+        if sink is not None:
             now = self._clock.now(self._lab_clock.now(true_us()))
-            self._recorder = recorder = StepRecorder(self._replica, self._transport, tell, now, begins)
+            self._recorder = recorder = StepRecorder(self._replica, self._transport, sink, now, first_step_kind)
             self._replica = recorder  # type: ignore[assignment]
             self._transport = ReportingTransport(recorder)  # type: ignore[assignment]
             self._shim.lost = recorder.record_drop
@@ -178,7 +182,7 @@ class Driver:
         if self._breakpoints is not None and self._breakpoints.is_stopped:
             self._breakpoints.resume(lose=lose)
             # This node stopped slightly earlier than the others, which must not count as a process pause.
-            self._freeze_watch.tick(self._lab_clock.now(true_us()))
+            self._pause_detector.tick(self._lab_clock.now(true_us()))
             self._is_step_scheduled = False
             self.wake()
 
@@ -187,7 +191,7 @@ class Driver:
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
         rtt = self._round_trips.smoothed
-        edge = ProcessMetrics(
+        metrics = ProcessMetrics(
             epoch=self._epoch,
             disk_busy_us=self._storage.busy_us(now_us),
             fsync_us=self._storage.fsync_us(),
@@ -199,7 +203,7 @@ class Driver:
             telemetry_lost=self._control.telemetry_lost,
             skew_us=self._clock.offset_us(now_us),
         )
-        return build_node_state(self._replica, edge, self._clock.now(now_us), at_us)
+        return build_node_state(self._replica, metrics, self._clock.now(now_us), at_us)
 
     # ---- steps
 
@@ -230,7 +234,7 @@ class Driver:
             due = replica.deadline()
         self._shim.release(now_us)
         self._flush()
-        while token := self._storage.write(aside=replica.proposals_waiting >= PROPOSALS_UNDER_LOAD):
+        while token := self._storage.write(use_thread=replica.proposals_waiting >= PROPOSALS_UNDER_LOAD):
             now, now_us = self._read_clocks()
             self._perform(replica.handle(Persisted(token), now), now_us)
             due = replica.deadline()
@@ -243,7 +247,7 @@ class Driver:
         """Return the node's time and the lab time. If the process was paused, notify the replica first."""
         self._machine_time_us = true_us()
         now_us = self._lab_clock.now(self._machine_time_us)
-        gap_us = self._freeze_watch.tick(now_us)
+        gap_us = self._pause_detector.tick(now_us)
         now = self._clock.now(now_us)
         if gap_us:
             self._control.queue_event(ClockGap(self._replica.node, self._machine_time_us, gap_us))
@@ -316,7 +320,7 @@ class Driver:
 
     def _arm_timer(self, now_us: Micros, due: Micros) -> None:
         """Arm the timer for the earliest of the replica's deadline (in node time), the shim's and the pause check."""
-        wait_us = min(self._freeze_watch.interval_us, self._clock.until(due, now_us))
+        wait_us = min(self._pause_detector.interval_us, self._clock.until(due, now_us))
         shim_due_us = self._shim.due_us()
         if shim_due_us is not None:
             wait_us = min(wait_us, max(0, shim_due_us - now_us))
@@ -343,7 +347,7 @@ class Driver:
         now_us = self._lab_clock.now(at_us)
         if self._nothing_due(now_us):
             self._machine_time_us = at_us
-            self._freeze_watch.tick(now_us)
+            self._pause_detector.tick(now_us)
             self._control.flush_if_due(at_us)
             self._arm_timer(now_us, self._replica.deadline())
         else:
@@ -353,7 +357,7 @@ class Driver:
         """Return whether the timer fired only for the pause check, which is too frequent to justify a full step."""
         shim_due_us = self._shim.due_us()
         return (
-            not self._freeze_watch.gap_us(now_us)
+            not self._pause_detector.gap_us(now_us)
             and self._replica.deadline() > self._clock.now(now_us)
             and (shim_due_us is None or shim_due_us > now_us)
         )

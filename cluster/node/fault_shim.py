@@ -123,10 +123,10 @@ class FaultShim:
     def _count_drop(self, peer: NodeId, count: int = 1) -> None:
         self.dropped[peer] = self.dropped.get(peer, 0) + count
 
-    def _drop(self, to: NodeId, data: bytes, why: str, fault: int) -> None:
+    def _drop(self, to: NodeId, data: bytes, reason: str, fault_id: int) -> None:
         self._count_drop(to)
         if self.lost is not None:
-            self.lost(self.node, to, data, why, fault)
+            self.lost(self.node, to, data, reason, fault_id)
 
     def _throttle_rate(self, peer: NodeId) -> int:
         fault = self._outgoing_faults.get(peer)

@@ -74,15 +74,16 @@ class Inbox:
         """Count a client request that was rejected because the queue was full."""
         self.overflowed += 1
 
-    def add_watch_command(self, token: int, order: Acknowledge | Unwatch) -> None:
+    def add_watch_command(self, token: int, command: Acknowledge | Unwatch) -> None:
         """Queue a watch command. If the queue is full an acknowledgement is dropped, and the watch ends as too slow."""
-        if isinstance(order, Unwatch) or len(self._clients) < CLIENTS_MAX:
-            self._clients.append(FromClient(token, order))
+        if isinstance(command, Unwatch) or len(self._clients) < CLIENTS_MAX:
+            self._clients.append(FromClient(token, command))
             self._wake()
         else:
             self.overflowed += 1
 
     def add_command(self, verb: str, argument: str, request: int = 0) -> None:
+        """Queue an operator command. A non-zero `request` is the id under which to report its result."""
         if len(self._orders) >= ORDERS_MAX:
             self.overflowed += 1
             return

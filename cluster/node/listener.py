@@ -64,17 +64,17 @@ OpenSession = Callable[[wire.Proof, asyncio.Transport], Session]
 class ConnectionRegistry:
     """Tracks and limits the connections of one port."""
 
-    def __init__(self, identity: Identity, openers: dict[str, OpenSession], complaints: WarningLog) -> None:
+    def __init__(self, identity: Identity, openers: dict[str, OpenSession], warnings: WarningLog) -> None:
         self.identity = identity
         self.openers = openers
-        self.complaints = complaints
+        self.complaints = warnings
         self.connections: set[InboundConnection] = set()
-        self._unproven_connections: dict[InboundConnection, None] = {}  # oldest first
+        self._unauthenticated: dict[InboundConnection, None] = {}  # oldest first
         self._closed = False
 
     @property
     def unauthenticated_count(self) -> int:
-        return len(self._unproven_connections)
+        return len(self._unauthenticated)
 
     def register(self, connection: InboundConnection) -> bool:
         """Register a connection, evicting the oldest unauthenticated one if necessary.
@@ -84,23 +84,23 @@ class ConnectionRegistry:
         """
         if self._closed:
             return False
-        if len(self._unproven_connections) >= UNAUTHENTICATED_MAX or len(self.connections) >= CONNECTIONS_MAX:
+        if len(self._unauthenticated) >= UNAUTHENTICATED_MAX or len(self.connections) >= CONNECTIONS_MAX:
             self.complaints.add("crowded", "too many connections: closed the oldest unauthenticated one")
-            oldest = next(iter(self._unproven_connections), None)
+            oldest = next(iter(self._unauthenticated), None)
             if oldest is None:
                 return False
             self.unregister(oldest)
             oldest.abort()
         self.connections.add(connection)
-        self._unproven_connections[connection] = None
+        self._unauthenticated[connection] = None
         return True
 
     def mark_authenticated(self, connection: InboundConnection) -> None:
-        self._unproven_connections.pop(connection, None)
+        self._unauthenticated.pop(connection, None)
 
     def unregister(self, connection: InboundConnection) -> None:
         self.connections.discard(connection)
-        self._unproven_connections.pop(connection, None)
+        self._unauthenticated.pop(connection, None)
 
     def abort_all(self) -> None:
         """Abort all connections."""
@@ -115,8 +115,8 @@ class ConnectionRegistry:
 class InboundConnection(asyncio.Protocol):
     """An accepted connection. It performs the handshake, then forwards frames to its session."""
 
-    def __init__(self, door: ConnectionRegistry) -> None:
-        self._registry = door
+    def __init__(self, registry: ConnectionRegistry) -> None:
+        self._registry = registry
         self._splitter = FrameSplitter(HANDSHAKE_BYTES_MAX)
         self._nonce = secrets.token_bytes(NONCE_BYTES)
         self._session: Session | None = None

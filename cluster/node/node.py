@@ -53,12 +53,12 @@ EXIT_ENVIRONMENT = 4  # disk, port or supervisor cannot be used
 
 
 class Node:
-    """A node running in this process. `hung_up(reason)` is called when the control connection closes."""
+    """A node running in this process. `on_disconnect(reason)` is called when the control connection closes."""
 
-    def __init__(self, spec: NodeSpec, hung_up: Callable[[str], None]) -> None:
+    def __init__(self, spec: NodeSpec, on_disconnect: Callable[[str], None]) -> None:
         self.spec = spec
         self.ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._control = ControlLink(spec.node, self._handle_supervisor_message, hung_up)
+        self._control = ControlLink(spec.node, self._handle_supervisor_message, on_disconnect)
         self._warnings = WarningLog(self._report_line, true_us)
         # Seeded, so that election timeouts and gossip partners are reproducible. Never used for secrets.
         self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
@@ -66,7 +66,7 @@ class Node:
         self._raft_policy = spec.policy.raft
         self._members = dict(spec.members)
         self._is_recording = spec.turns
-        self._stop_at = SetBreakpoints(())
+        self._breakpoints = SetBreakpoints(())
         self._driver: Driver | None = None
         self._storage: Storage | None = None
         self._transport: Transport | None = None
@@ -110,15 +110,15 @@ class Node:
             freeze_gap_us=spec.policy.freeze_gap_us,
             lab_clock=lab_clock,
             shim=shim,
-            complaints=self._warnings,
+            warnings=self._warnings,
             control=self._control,
-            broken=self.fail_internally,
+            on_internal_error=self.fail_internally,
         )
         self._storage = Storage(
             segments,
-            durable=driver.inbox.mark_durable,
-            complain=lambda text: self.warn("disk", text),
-            failed=lambda why: self.fail(f"{spec.data_dir}: {why}"),
+            on_durable=driver.inbox.mark_durable,
+            warn=lambda text: self.warn("disk", text),
+            on_failure=lambda reason: self.fail(f"{spec.data_dir}: {reason}"),
             lab_clock=lab_clock,
         )
         identity = Identity(spec.node, spec.epoch, self._members, spec.secret)
@@ -127,7 +127,7 @@ class Node:
         driver.start(self._transport, self._storage, self._plan)
         if self._is_recording:
             driver.record(self._control.send_step_reports, START)
-            driver.set_breakpoints(parse_breakpoints(self._stop_at.at), self._stop_at.version)
+            driver.set_breakpoints(parse_breakpoints(self._breakpoints.at), self._breakpoints.version)
         self._report_ready(recovered, replica)
 
     def end(self, code: int = EXIT_OK) -> None:
@@ -193,7 +193,7 @@ class Node:
         elif isinstance(message, SetTracing):
             self._set_recording(on=message.on)
         elif isinstance(message, SetBreakpoints):
-            self._stop_at = message
+            self._breakpoints = message
             if self._driver is not None:
                 self._driver.set_breakpoints(parse_breakpoints(message.at), message.version)
         elif isinstance(message, ResumeNodes):
@@ -223,7 +223,7 @@ class Node:
         spec = self.spec
         if recovered.cut_bytes:
             self.warn("torn", f"disk: discarded a torn write of {recovered.cut_bytes} bytes")
-        group = None if replica.raft is None else replica.raft.config_at(recovered.committed[0])
+        membership = None if replica.raft is None else replica.raft.config_at(recovered.committed[0])
         last_index, last_term = recovered.last
         ready = NodeReady(
             spec.node,
@@ -234,7 +234,7 @@ class Node:
             last_index,
             last_term,
             *recovered.committed,
-            group,
+            membership,
         )
         self._control.queue_event(ready)
 

@@ -53,8 +53,8 @@ async def _run_node(spec: NodeSpec) -> int:
     try:
         return await node.run()
     except Exception as error:  # noqa: BLE001 - reported, logged and reflected in the exit code
-        if why := describe_limit_error(error):
-            node.fail(why)
+        if reason := describe_limit_error(error):
+            node.fail(reason)
             return EXIT_ENVIRONMENT
         node.fail_internally(error)
         return EXIT_DEFECT

@@ -2,6 +2,10 @@
 
 The recorder wraps the replica, so a node that is not recording pays nothing for it.
 
+A step is one call of `Replica.handle`. A report is the buffered record of a step (`Note`) or of a dropped message
+(`LossReport`). `Turn` is the decoded form of a step, which breakpoints match on. Each step has two times: the machine
+clock (`true_us`), and the node's own clock (`now`), which includes injected skew and drift.
+
 Invariant: a step is reported before its messages are sent, so the report survives a kill right after the send.
 """
 
@@ -26,19 +30,21 @@ ReportSink = Callable[[bytes], None]
 
 
 class StepRecorder:
-    """A proxy for a replica that records each step and passes batches of encoded reports to `tell`."""
+    """A proxy for a replica that records each step and passes batches of encoded reports to `sink`."""
 
-    def __init__(self, replica: Replica, transport: Transport, tell: ReportSink, now: Micros, begins: str) -> None:
-        """Record the initial state. `begins` is `START` for a new process and `RECORD` for a running one."""
+    def __init__(
+        self, replica: Replica, transport: Transport, sink: ReportSink, now: Micros, first_step_kind: str
+    ) -> None:
+        """Record the initial state. `first_step_kind` is `START` for a new process and `RECORD` for a running one."""
         self.replica = replica
         self.transport = transport
-        self._send_reports = tell
+        self._send_reports = sink
         self._loop = asyncio.get_running_loop()
-        self._notes: list[Note | LossReport] = []
+        self._pending_reports: list[Note | LossReport] = []
         self._fields = read_fields(replica)
-        self._known = FieldTracker()
+        self._field_tracker = FieldTracker()
         self.recent_steps: list[Turn] | None = None  # steps since the last breakpoint check; None without breakpoints
-        self._add(turn_note(true_us(), now, begins, self._fields))
+        self._add(turn_note(true_us(), now, first_step_kind, self._fields))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
@@ -58,47 +64,49 @@ class StepRecorder:
             (effect.to, effect.message) for effect in effects if type(effect) is SendPeer or type(effect) is SendGossip
         ]
         writes = [effect.token for effect in effects if type(effect) is Persist]
-        reports = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
-        self._add(turn_note(at_us, now, input, fields, sent, writes, reports))
+        events = [effect.event for effect in effects if type(effect) is Report and isinstance(effect.event, RaftEvent)]
+        self._add(turn_note(at_us, now, input, fields, sent, writes, events))
         if self.recent_steps is not None:
-            self.recent_steps.append(self._build_step(input, tuple(reports)))
+            self.recent_steps.append(self._build_step(input, tuple(events)))
         return effects
 
     def keep_recent_steps(self) -> None:
         """Start keeping recent steps in memory for breakpoint checks."""
-        self._known.changes(self._fields, 0)
+        self._field_tracker.changes(self._fields, 0)
         self.recent_steps = []
 
-    def _build_step(self, input: ReplicaInput, reports: tuple[RaftEvent, ...]) -> Turn:
+    def _build_step(self, input: ReplicaInput, events: tuple[RaftEvent, ...]) -> Turn:
         """Build the parts of a step that breakpoints match on. Its sequence numbers are all 0."""
-        took = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
-        return Turn(0, 0, self.replica.node, took, 0, input, self._known.changes(self._fields, 0), (), (), reports)
+        kind = "" if isinstance(input, FromPeer | FromGossip) else input_kind(input)
+        return Turn(
+            0, 0, self.replica.node, kind, 0, input, self._field_tracker.changes(self._fields, 0), (), (), events
+        )
 
-    def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, why: str, fault: int) -> None:
+    def record_drop(self, sender: NodeId, receiver: NodeId, message: Any, reason: str, fault_id: int) -> None:
         """Record a message that the fault shim dropped."""
         where = "sender" if sender == self.replica.node else "receiver"
         decoded = wire.decode_sent_message(message) if isinstance(message, bytes) else message
-        self._add(LossReport(true_us(), sender, receiver, where, why, fault, decoded))
+        self._add(LossReport(true_us(), sender, receiver, where, reason, fault_id, decoded))
 
     def record_duplicate(self, receiver: NodeId, data: bytes) -> None:
         """Add a message that the fault shim duplicated to the step that sent it."""
         copy = (receiver, wire.decode_sent_message(data))
-        for report in reversed(self._notes):
+        for report in reversed(self._pending_reports):
             if isinstance(report, tuple) and copy in (sent := report[SENT]):
                 sent.append(copy)
                 return
 
     def _add(self, report: Note | LossReport) -> None:
-        if not self._notes:
+        if not self._pending_reports:
             self._loop.call_soon(self.flush)
-        self._notes.append(report)
+        self._pending_reports.append(report)
 
     def flush(self) -> None:
         """Encode and send the buffered reports."""
-        if self._notes:
-            notes = self._notes
-            self._notes = []
-            self._send_reports(encode_turn_reports(notes))
+        if self._pending_reports:
+            pending = self._pending_reports
+            self._pending_reports = []
+            self._send_reports(encode_turn_reports(pending))
 
 
 class ReportingTransport:

@@ -43,18 +43,18 @@ class RttEstimator:
         elif kind is Ack:
             self._finish_sample((sender, True), _SYN, now_us)
 
-    def _begin_sample(self, key: tuple[NodeId, bool], number: int, now_us: Micros) -> None:
+    def _begin_sample(self, key: tuple[NodeId, bool], seq: int, now_us: Micros) -> None:
         if key not in self._pending_samples or now_us - self._pending_samples[key][1] > SAMPLE_TIMEOUT_US:
-            self._pending_samples[key] = number, now_us
+            self._pending_samples[key] = seq, now_us
 
-    def _finish_sample(self, key: tuple[NodeId, bool], number: int, now_us: Micros) -> None:
+    def _finish_sample(self, key: tuple[NodeId, bool], seq: int, now_us: Micros) -> None:
         sample = self._pending_samples.get(key)
-        if sample is None or number < sample[0]:
+        if sample is None or seq < sample[0]:
             return
         del self._pending_samples[key]
-        if number > sample[0]:
+        if seq > sample[0]:
             return  # a response to a later heartbeat, so the sampled one was lost
         peer = key[0]
-        took_us = now_us - sample[1]
-        before = self.smoothed.get(peer)
-        self.smoothed[peer] = took_us if before is None else before + (took_us - before) // 8
+        rtt_us = now_us - sample[1]
+        previous_us = self.smoothed.get(peer)
+        self.smoothed[peer] = rtt_us if previous_us is None else previous_us + (rtt_us - previous_us) // 8

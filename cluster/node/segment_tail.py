@@ -63,16 +63,16 @@ class SegmentTail:
     def _append_blocks(self, data: bytes) -> None:
         begin = self.offset % BLOCK
         end = begin + len(data)
-        whole = -(-end // BLOCK) * BLOCK
+        padded_end = -(-end // BLOCK) * BLOCK
         buffer = self._buffer
-        if whole > _BUFFER_BYTES:
-            buffer = mmap.mmap(-1, whole)
+        if padded_end > _BUFFER_BYTES:
+            buffer = mmap.mmap(-1, padded_end)
             buffer[:begin] = self._buffer[:begin]
         buffer[begin:end] = data
-        buffer[end:whole] = bytes(whole - end)
-        _write_blocks(self.fd, buffer, whole, self.offset - begin)
-        left = end % BLOCK
-        self._buffer[:left] = buffer[end - left : end]
+        buffer[end:padded_end] = bytes(padded_end - end)
+        _write_blocks(self.fd, buffer, padded_end, self.offset - begin)
+        partial_bytes = end % BLOCK
+        self._buffer[:partial_bytes] = buffer[end - partial_bytes : end]
 
     def _try_direct_io(self, path: Path, block_start: int) -> None:
         """Switch to direct I/O if rewriting the last block works. File systems may reject the flag or the write."""
@@ -95,8 +95,8 @@ class SegmentTail:
 
 
 def _write_blocks(fd: int, buffer: mmap.mmap, length: int, offset: int) -> None:
-    with memoryview(buffer) as whole:
+    with memoryview(buffer) as view:
         done = 0
         while done < length:
-            with whole[done:length] as left:
-                done += os.pwritev(fd, [left], offset + done)
+            with view[done:length] as remaining:
+                done += os.pwritev(fd, [remaining], offset + done)

@@ -75,19 +75,21 @@ class SegmentedLog:
         Raises `OSError`; the log is then unusable.
         """
         begin = 0
-        last = None
-        for at, persist in enumerate(persists):
+        last_with_snapshot = None
+        for position, persist in enumerate(persists):
             if persist.snapshot is not None:
                 # Write the hard state first, so that a snapshot's term never exceeds the persisted term.
-                term = msgspec.structs.replace(persist, truncate_from=None, entries=(), installed=False, commit=0)
-                self._write([*persists[begin:at], term])
+                hard_state_only = msgspec.structs.replace(
+                    persist, truncate_from=None, entries=(), installed=False, commit=0
+                )
+                self._write([*persists[begin:position], hard_state_only])
                 snapshot_files.save(self._directory, self._directory_fd, persist.snapshot)
-                begin = at
-                last = persist
+                begin = position
+                last_with_snapshot = persist
         self._write(persists[begin:])
-        if last is not None and last.snapshot is not None:
-            snapshot_files.delete_older(self._directory, last.snapshot.index)
-            self._delete_old_segments(last.keep_from)
+        if last_with_snapshot is not None and last_with_snapshot.snapshot is not None:
+            snapshot_files.delete_older(self._directory, last_with_snapshot.snapshot.index)
+            self._delete_old_segments(last_with_snapshot.keep_from)
 
     def _write(self, persists: Sequence[Persist]) -> None:
         encode = self._writer.encode_persist
@@ -185,10 +187,10 @@ def repaired_log_path(directory: Path) -> Path:
 
 def _finish_interrupted_repair(directory: Path) -> None:
     """Move a repaired log into place if the repair was interrupted after the damaged log was moved away."""
-    waiting = repaired_log_path(directory)
-    if waiting.exists() and not directory.exists():
+    repaired = repaired_log_path(directory)
+    if repaired.exists() and not directory.exists():
         try:
-            waiting.rename(directory)
+            repaired.rename(directory)
         except OSError as error:
             raise StorageFailed(f"{directory}: {error.strerror}") from error
 

@@ -54,23 +54,23 @@ class _DiskFault:
 class Storage:
     """Writes to the log, on the event loop or on its own thread.
 
-    All public methods and callbacks run on the event loop. `durable(token)` reports writes by the thread, `complain`
-    a warning, and `failed` a fatal error, after which nothing becomes durable.
+    All public methods and callbacks run on the event loop. `on_durable(token)` reports a write that the thread has
+    completed, `warn` reports a warning, and `on_failure` reports a fatal error, after which nothing becomes durable.
     """
 
     def __init__(
         self,
         segments: SegmentedLog,
-        durable: Callable[[int], None],
-        complain: Callable[[str], None],
-        failed: Callable[[str], None],
+        on_durable: Callable[[int], None],
+        warn: Callable[[str], None],
+        on_failure: Callable[[str], None],
         lab_clock: LabClock,
     ) -> None:
         self._segments = segments
         self._lab_clock = lab_clock
-        self._on_durable = durable
-        self._warn = complain
-        self._on_failure = failed
+        self._on_durable = on_durable
+        self._warn = warn
+        self._on_failure = on_failure
         self._loop = asyncio.get_running_loop()
         self._queue: queue.SimpleQueue[Persist | None] = queue.SimpleQueue()
         self._fault = _DiskFault("ok", 0)
@@ -92,21 +92,21 @@ class Storage:
         self._pending.append((persist.token, now_us))
         self._submitted_this_step.append(persist)
 
-    def write(self, *, aside: bool = False) -> int:
-        """Write the requests of this step, or hand them to the storage thread. `aside` forces the latter.
+    def write(self, *, use_thread: bool = False) -> int:
+        """Write the requests of this step, or hand them to the storage thread. `use_thread` forces the latter.
 
-        Return the highest durable token, or 0 if nothing was written here. The thread reports through `durable`.
+        Return the highest durable token, or 0 if nothing was written here. The thread reports through `on_durable`.
         """
         if not self._submitted_this_step or self._has_disk_failed:
             return 0
         group = self._submitted_this_step
         self._submitted_this_step = []
-        began_us = true_us()
+        started_us = true_us()
         if (
-            aside
+            use_thread
             or self._writes_in_thread
             or self._fault.mode != "ok"
-            or began_us < self._use_thread_until_us
+            or started_us < self._use_thread_until_us
             or not self._segments.fits(group)
         ):
             self._writes_in_thread += len(group)
@@ -119,10 +119,10 @@ class Storage:
             self._has_disk_failed = True
             self._on_failure(error.strerror or str(error))
             return 0
-        took_us = true_us() - began_us
-        if took_us > SLOW_WRITE_US:
-            self._use_thread_until_us = began_us + took_us + THREAD_AFTER_SLOW_WRITE_US
-        self._mark_durable(group[-1].token, took_us)
+        duration_us = true_us() - started_us
+        if duration_us > SLOW_WRITE_US:
+            self._use_thread_until_us = started_us + duration_us + THREAD_AFTER_SLOW_WRITE_US
+        self._mark_durable(group[-1].token, duration_us)
         return group[-1].token
 
     def record_commit(self, commit: int) -> None:
@@ -156,16 +156,16 @@ class Storage:
 
     # ---- write completion, on the event loop
 
-    def _thread_write_done(self, count: int, token: int, took_us: Micros) -> None:
+    def _thread_write_done(self, count: int, token: int, duration_us: Micros) -> None:
         self._writes_in_thread -= count
-        self._mark_durable(token, took_us)
+        self._mark_durable(token, duration_us)
         self._on_durable(token)
 
-    def _mark_durable(self, token: int, took_us: Micros) -> None:
+    def _mark_durable(self, token: int, duration_us: Micros) -> None:
         pending = self._pending
         while pending and pending[0][0] <= token:
             pending.popleft()
-        self._fsyncs_us.append(took_us)
+        self._fsyncs_us.append(duration_us)
 
     # ---- the storage thread
 
@@ -175,7 +175,7 @@ class Storage:
             group = self._take_write_group(first)
             if self._closing:
                 return
-            began_us = true_us()
+            started_us = true_us()
             try:
                 self._segments.append(group)
             except OSError as error:
@@ -184,7 +184,7 @@ class Storage:
             except Exception as error:  # noqa: BLE001 - if the thread died silently, all later writes would hang
                 self._call_on_loop(self._on_failure, f"{type(error).__name__}: {error}")
                 return
-            self._call_on_loop(self._thread_write_done, len(group), group[-1].token, true_us() - began_us)
+            self._call_on_loop(self._thread_write_done, len(group), group[-1].token, true_us() - started_us)
 
     def _take_write_group(self, first: Persist) -> list[Persist]:
         group = [first]
@@ -201,13 +201,13 @@ class Storage:
     def _wait_out_disk_fault(self) -> None:
         """Block for as long as the active disk fault requires."""
         clock = self._lab_clock
-        began_us = clock.now(true_us())
+        started_us = clock.now(true_us())
         while not self._closing and (fault := self._fault).mode != "ok":
             if fault.mode == "slow":
-                left_us = began_us + fault.delay_us - clock.now(true_us())
-                if left_us <= 0:
+                remaining_us = started_us + fault.delay_us - clock.now(true_us())
+                if remaining_us <= 0:
                     return
-                fault.ended.wait(clock.to_machine_duration_us(left_us) / 1e6)
+                fault.ended.wait(clock.to_machine_duration_us(remaining_us) / 1e6)
                 continue
             if fault.mode == "fail":
                 self._call_on_loop(

@@ -45,7 +45,7 @@ class Transport:
         shim: FaultShim,
         inbox: MessageReceiver,
         open_client: OpenSession,
-        complaints: WarningLog,
+        warnings: WarningLog,
         rng: Rng,
         codec: Codec[Any] = wire.PEER,
     ) -> None:
@@ -54,14 +54,14 @@ class Transport:
         self._identity = identity
         self._shim = shim
         self._inbox = inbox
-        self._warnings = complaints
-        self._registry = ConnectionRegistry(identity, {"peer": self._open_peer, "client": open_client}, complaints)
+        self._warnings = warnings
+        self._registry = ConnectionRegistry(identity, {"peer": self._open_peer, "client": open_client}, warnings)
         self._sessions: dict[NodeId, PeerSession] = {}
         self._epochs: dict[NodeId, int] = {}
         self._rng = rng
         self._dialers: dict[NodeId, Dialer] = {}
         self._tasks: asyncio.TaskGroup | None = None
-        self._datagrams = GossipEndpoint(identity, self._on_gossip, complaints)
+        self._datagrams = GossipEndpoint(identity, self._on_gossip, warnings)
         self._server: asyncio.Server | None = None
         self._last_encoded: tuple[Any, bytes] | None = None
         self._queues_to_flush: dict[SendQueue, None] = {}  # an ordered set, in send order
@@ -79,8 +79,8 @@ class Transport:
             await loop.create_datagram_endpoint(lambda: self._datagrams, local_addr=(host, port))
         except OSError as error:
             self.close()
-            what = "is in use" if error.errno == errno.EADDRINUSE else f"cannot be used: {error.strerror}"
-            raise PortUnavailable(f"{self._identity.node}: port {host}:{port} {what}") from error
+            problem = "is in use" if error.errno == errno.EADDRINUSE else f"cannot be used: {error.strerror}"
+            raise PortUnavailable(f"{self._identity.node}: port {host}:{port} {problem}") from error
 
     def dial(self, tasks: asyncio.TaskGroup, peers: Iterable[NodeId]) -> None:
         """Start connecting to `peers`. Other nodes are dialed when the first message is sent to them."""
@@ -131,15 +131,15 @@ class Transport:
     def flush(self) -> None:
         """Send the queued messages, with one write per peer."""
         if self._queues_to_flush:
-            for lane in self._queues_to_flush:
-                lane.flush()
+            for queue in self._queues_to_flush:
+                queue.flush()
             self._queues_to_flush.clear()
             self._last_encoded = None
 
     def lost(self) -> int:
         """Return the number of messages dropped by full queues or missing connections, excluding injected faults."""
         return self._datagrams.overflowed + sum(
-            d.send_queue.overflowed + d.send_queue.unconnected for d in self._dialers.values()
+            dialer.send_queue.overflowed + dialer.send_queue.unconnected for dialer in self._dialers.values()
         )
 
     def connected(self) -> list[NodeId]:
@@ -156,11 +156,11 @@ class Transport:
             dialer.send_queue.disconnect()
 
     def _queue(self, to: NodeId, frame: bytes) -> None:
-        lane = (self._dialers.get(to) or self._dialer_to(to)).send_queue
-        if lane.send(frame):
-            self._queues_to_flush[lane] = None
+        queue = (self._dialers.get(to) or self._dialer_to(to)).send_queue
+        if queue.send(frame):
+            self._queues_to_flush[queue] = None
         elif self._shim.lost is not None:
-            self._shim.lost(self._identity.node, to, frame, "full" if lane.connected else "down", 0)
+            self._shim.lost(self._identity.node, to, frame, "full" if queue.connected else "down", 0)
 
     def _open_peer(self, proof: wire.Proof, transport: asyncio.Transport) -> PeerSession:
         """Open an authenticated peer's session. Reject a stale epoch, and close the peer's previous connection."""

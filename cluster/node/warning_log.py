@@ -12,11 +12,11 @@ LINE_BYTES_MAX: Final = 300
 
 
 class WarningLog:
-    """Counts warnings by kind, and passes at most one line per second to `tell`, with the number suppressed."""
+    """Counts warnings by kind, and passes at most one line per second to `write_line`, with the number suppressed."""
 
-    def __init__(self, tell: Callable[[str], None], clock: Callable[[], Micros]) -> None:
+    def __init__(self, write_line: Callable[[str], None], clock: Callable[[], Micros]) -> None:
         self.counts: Counter[str] = Counter()
-        self._write_line = tell
+        self._write_line = write_line
         self._clock = clock
         self._last_line_us: Micros | None = None
         self._suppressed_lines = 0

@@ -188,21 +188,23 @@ class Replay:
 
         Raises `CorruptLog` if there is a gap between the snapshot and the log.
         """
-        begins = self.first_index
+        first_index = self.first_index
         if snapshot is None:
-            if begins > 1:
+            if first_index > 1:
                 raise CorruptLog(
-                    path, 0, f"the log starts at entry {begins}, but no snapshot covers the earlier entries"
+                    path, 0, f"the log starts at entry {first_index}, but no snapshot covers the earlier entries"
                 )
             return False
-        if begins > snapshot.index + 1:
-            raise CorruptLog(path, 0, f"the log starts at entry {begins}, but the snapshot ends at {snapshot.index}")
+        if first_index > snapshot.index + 1:
+            raise CorruptLog(
+                path, 0, f"the log starts at entry {first_index}, but the snapshot ends at {snapshot.index}"
+            )
         if not self._has_entry(snapshot.index, snapshot.term):
             self._restart_after(snapshot.index, snapshot.term)
             return True
         self._committed = max(self._committed, snapshot.index)
         if self.base_term is None:
-            del self.entries[: max(0, snapshot.index + 1 - begins)]
+            del self.entries[: max(0, snapshot.index + 1 - first_index)]
             self.first_index = snapshot.index + 1
             self.base_term = snapshot.term
         return False
@@ -226,7 +228,9 @@ class Replay:
         """
         header = decode_header(data, path)
         if self.segments and header.number != self.segments + 1:
-            raise CorruptLog(path, 0, f"segment {header.number} follows segment {self.segments}")
+            raise CorruptLog(
+                path, 0, f"non-consecutive segments: segment {header.number} follows segment {self.segments}"
+            )
         if not self.segments:
             self.oldest = header.number
             if header.number > 1:  # earlier segments were compacted away
@@ -241,20 +245,20 @@ class Replay:
         self.salt = header.salt
         offset = SEGMENT_HEADER_BYTES
         while offset < len(data):
-            found = _record_at(data, offset, header.salt)
-            if isinstance(found, str):
-                self._check_log_end(data, path, offset, header.salt, found, last)
+            record = _record_at(data, offset, header.salt)
+            if isinstance(record, str):
+                self._check_log_end(data, path, offset, header.salt, record, last)
                 break
-            if found.sequence != self.sequence + 1:
-                raise CorruptLog(path, offset, f"record {found.sequence} where {self.sequence + 1} was expected")
+            if record.sequence != self.sequence + 1:
+                raise CorruptLog(path, offset, f"record {record.sequence} where {self.sequence + 1} was expected")
             if offset == SEGMENT_HEADER_BYTES and header.number > 1:
-                self._apply_first_record(header.number, found.body, path)
+                self._apply_first_record(header.number, record.body, path)
             else:
-                self._apply(found.body, path, offset)
-            if found.behind:
-                self._committed = max(self._committed, self.last_index + 1 - found.behind)
-            self.sequence = found.sequence
-            offset = found.end
+                self._apply(record.body, path, offset)
+            if record.behind:
+                self._committed = max(self._committed, self.last_index + 1 - record.behind)
+            self.sequence = record.sequence
+            offset = record.end
         return offset
 
     def _apply_first_record(self, number: int, body: Body, path: str) -> None:
@@ -281,7 +285,9 @@ class Replay:
                 self._truncate(from_index, path, offset)
             case Batch(first_index, entries):
                 if first_index != self.last_index + 1:
-                    raise CorruptLog(path, offset, f"entry {first_index} follows entry {self.last_index}")
+                    raise CorruptLog(
+                        path, offset, f"non-consecutive index: entry {first_index} follows entry {self.last_index}"
+                    )
                 self.entries += entries
             case Reset(index, term):
                 self._restart_after(index, term)
@@ -355,9 +361,9 @@ def _records_after(data: bytes, offset: int, salt: int) -> Iterator[Record]:
     """Yield the valid records that follow an invalid one at `offset`."""
     at = data.find(MARKER, offset + 1)
     while at >= 0:
-        found = _record_at(data, at, salt)
-        if isinstance(found, Record):
-            yield found
-            at = data.find(MARKER, found.end)
+        record = _record_at(data, at, salt)
+        if isinstance(record, Record):
+            yield record
+            at = data.find(MARKER, record.end)
         else:
             at = data.find(MARKER, at + 1)

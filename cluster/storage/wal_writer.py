@@ -56,7 +56,7 @@ class WalWriter:
         bodies = list(_record_bodies(persist))
         last = len(bodies) - 1  # `behind` is relative to the final log end, so only the last record carries it
         return b"".join(
-            [self._encode_record(body, behind if place == last else 0) for place, body in enumerate(bodies)]
+            [self._encode_record(body, behind if position == last else 0) for position, body in enumerate(bodies)]
         )
 
     def encode_reset(self, index: int, term: int) -> bytes:
@@ -112,10 +112,10 @@ def _record_bodies(persist: Persist) -> Iterator[Body]:
         yield Truncation(persist.truncate_from)
     first = 0
     size = 0
-    for at, entry in enumerate(persist.entries):
+    for position, entry in enumerate(persist.entries):
         if size and size + len(entry.data) > RECORD_BODY_TARGET:
-            yield Batch(persist.first_index + first, persist.entries[first:at])
-            first = at
+            yield Batch(persist.first_index + first, persist.entries[first:position])
+            first = position
             size = 0
         size += len(entry.data)
     if persist.entries:

@@ -56,7 +56,7 @@ class Gossip:
 
     `members` are the initial peers; others are discovered through gossip. `generation` must increase on every restart:
     use a counter or a time in seconds, nothing finer. `seeds` are occasionally contacted in addition to the sampled
-    peers, so that disconnected groups of nodes find each other.
+    peers, so that disconnected groups of nodes find each other. `dice` is the random number generator.
     """
 
     def __init__(
@@ -78,7 +78,7 @@ class Gossip:
         self._policy = policy
         self._rng = dice
         self._own_state = EndpointState(node, generation)
-        self._known: dict[NodeId, EndpointState] = {node: self._own_state}
+        self._endpoints: dict[NodeId, EndpointState] = {node: self._own_state}
         self._members = [member for member in dict.fromkeys(members) if member != node]
         self._seeds = [seed for seed in dict.fromkeys(seeds) if seed != node]
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -96,29 +96,31 @@ class Gossip:
 
     def nodes(self) -> list[NodeId]:
         """Return all known nodes, starting with this one."""
-        return list(self._known)
+        return list(self._endpoints)
 
     def generation_of(self, node: NodeId) -> int:
         """Return the generation of `node`, or 0 if the node is unknown."""
-        known = self._known.get(node)
-        return known.generation if known else 0
+        endpoint = self._endpoints.get(node)
+        return endpoint.generation if endpoint else 0
 
     def heartbeat_of(self, node: NodeId) -> int:
-        known = self._known.get(node)
-        return known.heartbeat if known else 0
+        endpoint = self._endpoints.get(node)
+        return endpoint.heartbeat if endpoint else 0
 
     def version_of(self, node: NodeId) -> int:
-        known = self._known.get(node)
-        return known.max_version if known else 0
+        endpoint = self._endpoints.get(node)
+        return endpoint.max_version if endpoint else 0
 
     def keys_of(self, node: NodeId) -> dict[str, str]:
         """Return the keys and values of `node` in write order, without tombstones."""
-        known = self._known.get(node)
-        return {entry.key: entry.value for entry in known.keys.values() if not entry.deleted} if known else {}
+        endpoint = self._endpoints.get(node)
+        return {entry.key: entry.value for entry in endpoint.keys.values() if not entry.deleted} if endpoint else {}
 
     def peer_states(self) -> tuple[Delta, ...]:
         """Return the full state of all other nodes, to be saved. Passing it back in an `Ack2` restores it."""
-        return tuple([known.full_delta() for known in self._known.values() if known is not self._own_state])
+        return tuple(
+            [endpoint.full_delta() for endpoint in self._endpoints.values() if endpoint is not self._own_state]
+        )
 
     # ---- inputs -----------------------------------------------------------------------------------------------------
 
@@ -157,6 +159,7 @@ class Gossip:
     # ---- a round ----------------------------------------------------------------------------------------------------
 
     def _tick(self, now: Micros, ready: GossipReady) -> None:
+        """Start a round if one is due: advance the heartbeat, purge expired state and contact peers."""
         if now < self._next_us:
             return
         interval = self._policy.interval_us
@@ -168,16 +171,16 @@ class Gossip:
         self.rounds += 1
         if self._policy.heartbeats:
             self._own_state.advance_heartbeat(self._own_state.heartbeat + 1)
-        for known in self._known.values():
-            if known.tombstones:
-                known.purge_tombstones(now)
+        for endpoint in self._endpoints.values():
+            if endpoint.tombstones:
+                endpoint.purge_tombstones(now)
         if self._removed:
             self._removed = {node: entry for node, entry in self._removed.items() if entry[1] > now}
         ready.sends.extend(self._build_round_messages(self._pick_targets()))
 
     def _build_round_messages(self, targets: list[NodeId]) -> list[tuple[NodeId, GossipMessage]]:
         """Build each target's opening message: a shared SYN, or a separately sampled `Push` as in Redis Cluster."""
-        if 0 < self._policy.random_entries < len(self._known):
+        if 0 < self._policy.random_entries < len(self._endpoints):
             return [(target, self._push_message(pull=self._policy.pull)) for target in targets]
         message = self._push_message(pull=self._policy.pull) if self._policy.random_entries else Syn(self._digests())
         return [(target, message) for target in targets]
@@ -198,17 +201,17 @@ class Gossip:
         return targets
 
     def _classify_peers(self) -> None:
-        peers = sorted({*self._members, *self._known} - {self.node})
+        peers = sorted({*self._members, *self._endpoints} - {self.node})
         self._live = [peer for peer in peers if peer not in self._unreachable]
         self._dead = [peer for peer in peers if peer in self._unreachable]
 
     def _push_message(self, *, pull: bool) -> Push:
         """Build a message with the state of random nodes (the injected bug `random_entries`)."""
-        sampled = self._rng.sample(list(self._known), min(self._policy.random_entries, len(self._known)))
-        return Push(self._pack_deltas([(self._known[node], None) for node in sampled]), pull)
+        sampled = self._rng.sample(list(self._endpoints), min(self._policy.random_entries, len(self._endpoints)))
+        return Push(self._pack_deltas([(self._endpoints[node], None) for node in sampled]), pull)
 
     def _digests(self) -> tuple[Digest, ...]:
-        return tuple([known.digest() for known in self._known.values()])
+        return tuple([endpoint.digest() for endpoint in self._endpoints.values()])
 
     # ---- the exchange -----------------------------------------------------------------------------------------------
 
@@ -235,34 +238,34 @@ class Gossip:
 
         Each offer pairs a local state with the peer's digest of it, or with None if the peer needs the whole state.
         """
-        states = self._known
+        states = self._endpoints
         requests: list[Digest] = []
         offers: list[tuple[EndpointState, Digest | None]] = []
         for digest in digests[:NODES_MAX]:
-            known = states.get(digest.node)
-            if known is None or digest.generation > known.generation:
+            endpoint = states.get(digest.node)
+            if endpoint is None or digest.generation > endpoint.generation:
                 if self._accepts(digest.node, digest.generation, now):
                     requests.append(Digest(digest.node, 0, 0, 0))
-            elif digest.generation < known.generation:
-                offers.append((known, None))
+            elif digest.generation < endpoint.generation:
+                offers.append((endpoint, None))
             else:
-                ahead = digest.heartbeat - known.heartbeat
-                behind = digest.max_version - known.max_version
-                if (ahead > 0 or behind > 0) and known is not self._own_state:
-                    requests.append(known.digest())
-                if ahead < 0 or behind < 0:
-                    offers.append((known, digest))
+                heartbeat_lead = digest.heartbeat - endpoint.heartbeat
+                version_lead = digest.max_version - endpoint.max_version
+                if (heartbeat_lead > 0 or version_lead > 0) and endpoint is not self._own_state:
+                    requests.append(endpoint.digest())
+                if heartbeat_lead < 0 or version_lead < 0:
+                    offers.append((endpoint, digest))
         if len(digests) < len(states) or any(digest.node not in states for digest in digests):
             mentioned = {digest.node for digest in digests}
-            offers.extend((known, None) for node, known in states.items() if node not in mentioned)
+            offers.extend((endpoint, None) for node, endpoint in states.items() if node not in mentioned)
         return requests, offers
 
     def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[tuple[EndpointState, Digest | None]]:
         offers: list[tuple[EndpointState, Digest | None]] = []
         for digest in digests[:NODES_MAX]:
-            known = self._known.get(digest.node)
-            if known is not None and digest.generation <= known.generation:
-                offers.append((known, digest if digest.generation == known.generation else None))
+            endpoint = self._endpoints.get(digest.node)
+            if endpoint is not None and digest.generation <= endpoint.generation:
+                offers.append((endpoint, digest if digest.generation == endpoint.generation else None))
         return offers
 
     def _pack_deltas(self, offers: list[tuple[EndpointState, Digest | None]]) -> tuple[Delta, ...]:
@@ -270,124 +273,125 @@ class Gossip:
         budget = self._policy.mtu_bytes
         room = max(1, budget // DELTA_HEAD_BYTES_MAX)
         if len(offers) > room or any(
-            digest is None or digest.max_version < known.max_version for known, digest in offers
+            digest is None or digest.max_version < endpoint.max_version for endpoint, digest in offers
         ):
             offers = sorted(offers, key=_offer_rank)[:room]
         budget -= len(offers) * DELTA_HEAD_BYTES_MAX
         deltas: list[Delta] = []
-        spent = False  # at least one key is always sent, so that a small MTU cannot stop progress
-        for known, receiver in offers:
-            start = 0 if receiver is None else known.start_version_for(receiver)
-            if start >= known.max_version:
-                deltas.append(known.heartbeat_delta())
+        has_sent_key = False  # at least one key is always sent, so that a small MTU cannot stop progress
+        for endpoint, receiver in offers:
+            start = 0 if receiver is None else endpoint.start_version_for(receiver)
+            if start >= endpoint.max_version:
+                deltas.append(endpoint.heartbeat_delta())
                 continue
-            keys, cost = _keys_within_budget(known.newer_than(start), budget, spent)
+            keys, cost = _keys_within_budget(endpoint.newer_than(start), budget, has_sent_key)
             budget = budget - cost
-            spent = spent or bool(keys)
-            truncated = bool(known.keys) and (keys[-1].version if keys else start) < _last_version(known)
+            has_sent_key = has_sent_key or bool(keys)
+            truncated = bool(endpoint.keys) and (keys[-1].version if keys else start) < _last_version(endpoint)
             deltas.append(
                 Delta(
-                    known.node,
-                    known.generation,
-                    known.heartbeat,
-                    known.gc_version,
+                    endpoint.node,
+                    endpoint.generation,
+                    endpoint.heartbeat,
+                    endpoint.gc_version,
                     keys,
                     start,
-                    known.max_version,
+                    endpoint.max_version,
                     truncated,
                 )
             )
         return tuple(deltas)
 
     def _merge(self, sender: NodeId, deltas: tuple[Delta, ...], now: Micros, ready: GossipReady) -> None:
+        """Merge received deltas, and record the nodes whose generation or heartbeat advanced."""
         own = self._own_state
-        states = self._known
+        states = self._endpoints
         for delta in deltas[:NODES_MAX]:
-            known = states.get(delta.node)
-            if known is own:
+            endpoint = states.get(delta.node)
+            if endpoint is own:
                 continue  # only this node modifies its own state
-            if known is None or delta.generation > known.generation:
+            if endpoint is None or delta.generation > endpoint.generation:
                 if not self._accepts(delta.node, delta.generation, now):
                     continue
-                if known is not None:
+                if endpoint is not None:
                     ready.evidence.append(delta.node)
-                known = self._start_generation(delta)
-            elif delta.generation < known.generation:
+                endpoint = self._start_generation(delta)
+            elif delta.generation < endpoint.generation:
                 continue
-            elif delta.heartbeat > known.heartbeat:
-                known.advance_heartbeat(delta.heartbeat)
+            elif delta.heartbeat > endpoint.heartbeat:
+                endpoint.advance_heartbeat(delta.heartbeat)
                 ready.evidence.append(delta.node)
-            if delta.keys or delta.max_version > known.max_version:
+            if delta.keys or delta.max_version > endpoint.max_version:
                 self._report_rumours(
-                    sender, delta.node, known.merge(delta, now + self._policy.tombstone_grace_us), ready
+                    sender, delta.node, endpoint.merge(delta, now + self._policy.tombstone_grace_us), ready
                 )
 
     def _start_generation(self, delta: Delta) -> EndpointState:
-        newcomer = delta.node not in self._known
-        known = self._known[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)
-        known.gc_version = delta.gc_version
-        if newcomer:
+        is_new_node = delta.node not in self._endpoints
+        endpoint = self._endpoints[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)
+        endpoint.gc_version = delta.gc_version
+        if is_new_node:
             self._classify_peers()
-        return known
+        return endpoint
 
     def _accepts(self, node: NodeId, generation: int, now: Micros) -> bool:
         """Return whether to accept an unknown node or a new generation of a known one. Count rejections."""
-        known = self._known.get(node)
-        base = known.generation if known else self._own_state.generation
+        endpoint = self._endpoints.get(node)
+        base = endpoint.generation if endpoint else self._own_state.generation
         removed = self._removed.get(node)
         quarantined = removed is not None and generation <= removed[0] and now < removed[1]
-        full = known is None and len(self._known) >= NODES_MAX
+        full = endpoint is None and len(self._endpoints) >= NODES_MAX
         valid_name = 0 < len(node.encode()) <= NODE_ID_BYTES_MAX
-        admitted = (
-            known is not self._own_state
+        accepted = (
+            endpoint is not self._own_state
             and valid_name
             and not quarantined
             and not full
             and generation <= base + GENERATION_LEAP_MAX
         )
-        self.refused += not admitted
-        return admitted
+        self.refused += not accepted
+        return accepted
 
     def _forget(self, input: RemoveNode, now: Micros) -> None:
-        known = self._known.get(input.node)
-        if known is self._own_state:
+        endpoint = self._endpoints.get(input.node)
+        if endpoint is self._own_state:
             return
         self._members = [member for member in self._members if member != input.node]
         self._seeds = [seed for seed in self._seeds if seed != input.node]
-        generation = known.generation if known else 0
+        generation = endpoint.generation if endpoint else 0
         if len(self._removed) < NODES_MAX:
             self._removed[input.node] = (generation, now + self._policy.tombstone_grace_us)
-        if known is not None:
-            del self._known[input.node]
+        if endpoint is not None:
+            del self._endpoints[input.node]
         self._classify_peers()
 
-    def _report_rumours(self, teller: NodeId, origin: NodeId, new_keys: list[KeyValue], ready: GossipReady) -> None:
+    def _report_rumours(self, sender: NodeId, origin: NodeId, new_keys: list[KeyValue], ready: GossipReady) -> None:
         for entry in new_keys:
             if not entry.deleted and entry.key.partition("/")[0] == RUMOUR:
-                ready.learned.append(RumourReceived(entry.key, origin, entry.version, teller, entry.value))
+                ready.learned.append(RumourReceived(entry.key, origin, entry.version, sender, entry.value))
 
 
 def _offer_rank(offer: tuple[EndpointState, Digest | None]) -> tuple[bool, int, int]:
     """Return the sort key of an offer: unknown nodes first, then the stalest keys, then the stalest heartbeats."""
-    known, digest = offer
+    endpoint, digest = offer
     if digest is None:
-        return (False, -known.max_version, -known.heartbeat)
-    return (True, digest.max_version - known.max_version, digest.heartbeat - known.heartbeat)
+        return (False, -endpoint.max_version, -endpoint.heartbeat)
+    return (True, digest.max_version - endpoint.max_version, digest.heartbeat - endpoint.heartbeat)
 
 
-def _last_version(known: EndpointState) -> int:
-    return next(reversed(known.keys.values())).version
+def _last_version(endpoint: EndpointState) -> int:
+    return next(reversed(endpoint.keys.values())).version
 
 
-def _keys_within_budget(entries: list[KeyValue], budget: int, spent: bool) -> tuple[tuple[KeyValue, ...], int]:
+def _keys_within_budget(entries: list[KeyValue], budget: int, has_sent_key: bool) -> tuple[tuple[KeyValue, ...], int]:
     """Return the longest prefix of `entries` that fits in `budget` bytes, and its size.
 
-    Unless a key was already sent (`spent`), the first entry is included regardless of its size.
+    Unless a key was already sent (`has_sent_key`), the first entry is included regardless of its size.
     """
     cost = 0
     for count, entry in enumerate(entries):
         size = len(entry.key.encode()) + len(entry.value.encode()) + KEY_FRAME_BYTES_MAX
-        if cost + size > budget and (spent or count):
+        if cost + size > budget and (has_sent_key or count):
             return tuple(entries[:count]), cost
         cost += size
     return tuple(entries), cost

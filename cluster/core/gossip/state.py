@@ -78,22 +78,22 @@ class EndpointState:
                 f"gossip entry too large (maximum: key {KEY_BYTES_MAX} bytes, value {GOSSIP_VALUE_BYTES_MAX} bytes)"
             )
         if key not in self.keys and len(self.keys) >= GOSSIP_KEYS_MAX:
-            raise UsageError(f"a node gossips at most {GOSSIP_KEYS_MAX} keys")
+            raise UsageError(f"too many gossip keys: a node gossips at most {GOSSIP_KEYS_MAX} keys")
         entry = KeyValue(key, value, self.max_version + 1)
         self._store_key(entry, 0)
         return entry
 
-    def delete(self, key: str, collect_us: Micros) -> None:
-        """Replace `key`, if it exists, with a tombstone that can be purged at `collect_us`."""
+    def delete(self, key: str, purge_at_us: Micros) -> None:
+        """Replace `key`, if it exists, with a tombstone that can be purged at `purge_at_us`."""
         entry = self.keys.get(key)
         if entry is not None and not entry.deleted:
-            self._store_key(KeyValue(key, "", self.max_version + 1, deleted=True), collect_us)
+            self._store_key(KeyValue(key, "", self.max_version + 1, deleted=True), purge_at_us)
 
     def purge_tombstones(self, now: Micros) -> None:
         """Purge the tombstones whose grace period has ended."""
         while self.tombstones:
-            key, collect_us = next(iter(self.tombstones.items()))
-            if collect_us > now:
+            key, purge_at_us = next(iter(self.tombstones.items()))
+            if purge_at_us > now:
                 return
             del self.tombstones[key]
             self.gc_version = max(self.gc_version, self.keys.pop(key).version)
@@ -118,8 +118,8 @@ class EndpointState:
         missed_tombstones = receiver.max_version < self.gc_version and receiver.gc_version < self.gc_version
         return 0 if missed_tombstones else receiver.max_version
 
-    def merge(self, delta: Delta, collect_us: Micros) -> list[KeyValue]:
-        """Merge a delta of this generation and return its new keys. Its tombstones can be purged at `collect_us`."""
+    def merge(self, delta: Delta, purge_at_us: Micros) -> list[KeyValue]:
+        """Merge a delta of this generation and return its new keys. Its tombstones can be purged at `purge_at_us`."""
         assert delta.generation == self.generation
         if self._must_reset(delta):
             self.keys.clear()
@@ -129,7 +129,7 @@ class EndpointState:
             self._digest = self._heartbeat_delta = None
         if delta.from_version > self.max_version:
             return []  # merging across a gap would skip the missing versions permanently
-        new_keys = self._store_new_keys(delta.keys, collect_us)
+        new_keys = self._store_new_keys(delta.keys, purge_at_us)
         reached = not delta.keys or self.max_version >= delta.keys[-1].version
         if reached and not delta.truncated and delta.max_version > self.max_version:
             # The sender's latest versions were tombstones that it has since purged.
@@ -144,24 +144,24 @@ class EndpointState:
         )
         return behind and has_full_state
 
-    def _store_new_keys(self, keys: tuple[KeyValue, ...], collect_us: Micros) -> list[KeyValue]:
+    def _store_new_keys(self, keys: tuple[KeyValue, ...], purge_at_us: Micros) -> list[KeyValue]:
         new_keys: list[KeyValue] = []
         for entry in keys:
             if entry.version <= self.max_version:
                 continue
             if entry.key not in self.keys and len(self.keys) >= GOSSIP_KEYS_MAX:
                 break  # equivalent to a truncated delta, which is valid
-            self._store_key(entry, collect_us)
+            self._store_key(entry, purge_at_us)
             new_keys.append(entry)
         return new_keys
 
-    def _store_key(self, entry: KeyValue, collect_us: Micros) -> None:
+    def _store_key(self, entry: KeyValue, purge_at_us: Micros) -> None:
         assert entry.version > self.max_version
         # Re-inserting keeps the keys in version order and the tombstones in order of purge time.
         self.keys.pop(entry.key, None)
         self.tombstones.pop(entry.key, None)
         self.keys[entry.key] = entry
         if entry.deleted:
-            self.tombstones[entry.key] = collect_us
+            self.tombstones[entry.key] = purge_at_us
         self.max_version = entry.version
         self._digest = self._heartbeat_delta = None

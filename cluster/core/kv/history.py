@@ -83,6 +83,6 @@ class ChangeHistory:
         return self.changes[len(self.changes) // 2].mod_revision if self.changes else self.compacted
 
 
-def estimate_size(some: Sequence[KeyValue]) -> int:
+def estimate_size(records: Sequence[KeyValue]) -> int:
     """Estimate the total size of key-value records in characters."""
-    return sum(map(len, map(_value, some))) + CHANGE_CHARS * len(some)
+    return sum(map(len, map(_value, records))) + CHANGE_CHARS * len(records)

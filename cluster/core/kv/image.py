@@ -30,8 +30,8 @@ class Counters(msgspec.Struct, frozen=True, array_like=True):
     digest: int
     time_us: Micros
     compacted: int
-    dropped: int
-    weight_due: int
+    dropped: int  # the number of changes that compaction has discarded
+    weight_due: int  # the store size, in characters, that triggers the next automatic compaction
 
 
 class LeaseImage(msgspec.Struct, frozen=True, array_like=True):
@@ -52,8 +52,8 @@ class SessionImage(msgspec.Struct, frozen=True, array_like=True):
     replies: tuple[tuple[int, Reply], ...]
 
     @classmethod
-    def of(cls, session: int, held: Session) -> SessionImage:
-        return cls(session, held.active_us, held.active_index, held.unanswered, tuple(sorted(held.replies.items())))
+    def of(cls, session: int, state: Session) -> SessionImage:
+        return cls(session, state.active_us, state.active_index, state.unanswered, tuple(sorted(state.replies.items())))
 
     def state(self) -> Session:
         chars = sum(reply_chars(reply) for _, reply in self.replies)
@@ -109,30 +109,30 @@ def _check_consistency(image: Image) -> None:
         or counters.compacted > counters.revision
         or counters.digest >= 1 << 32
     ):
-        raise ProtocolError("malformed image: its counters contradict each other")
+        raise ProtocolError("malformed image: inconsistent counters")
     if counters.revision != (image.changes[-1].mod_revision if image.changes else counters.compacted):
-        raise ProtocolError("malformed image: its revision is not that of its last change")
+        raise ProtocolError("malformed image: the store revision does not match the last change")
     if not (
-        _is_increasing(held.key for held in image.base)
-        and all(_has_valid_revisions(held, counters.compacted) for held in image.base)
+        _is_increasing(item.key for item in image.base)
+        and all(_has_valid_revisions(item, counters.compacted) for item in image.base)
     ):
-        raise ProtocolError("malformed image: its keys are out of order or have impossible revisions")
+        raise ProtocolError("malformed image: keys are out of order or have impossible revisions")
     if not (
         _is_increasing(lease.lease for lease in image.leases)
         and _is_increasing(session.session for session in image.sessions)
     ):
-        raise ProtocolError("malformed image: its leases or sessions are out of order")
+        raise ProtocolError("malformed image: leases or sessions are out of order")
     if not all(_is_valid_session(session, counters) for session in image.sessions):
         raise ProtocolError("malformed image: invalid session state")
 
 
-def _is_increasing(numbers: Iterable[int] | Iterable[str]) -> bool:
-    listed = list(numbers)
-    return all(one < other for one, other in pairwise(listed))  # type: ignore[operator]
+def _is_increasing(values: Iterable[int] | Iterable[str]) -> bool:
+    listed = list(values)
+    return all(earlier < later for earlier, later in pairwise(listed))  # type: ignore[operator]
 
 
-def _has_valid_revisions(held: KeyValue, compacted: int) -> bool:
-    return 1 <= held.create_revision <= held.mod_revision <= compacted and 1 <= held.version <= held.mod_revision
+def _has_valid_revisions(item: KeyValue, compacted: int) -> bool:
+    return 1 <= item.create_revision <= item.mod_revision <= compacted and 1 <= item.version <= item.mod_revision
 
 
 def _is_valid_session(session: SessionImage, counters: Counters) -> bool:

@@ -27,12 +27,21 @@ HISTORY_CHARS_MAX: Final = 4 * 1024 * 1024
 
 
 class Keyspace:
-    """The keys, their history and their leases. `revision` counts the writes that changed something.
+    """The keys, their history and their leases. `revision` counts the writes that changed the data.
 
     Replies from this class are always "ok" or "fail", never "unknown".
     """
 
-    __slots__ = ("_chars_max", "_items", "_sorted_keys", "_weight", "_weight_due", "history", "leases", "revision")
+    __slots__ = (
+        "_chars_max",
+        "_compact_at_chars",
+        "_items",
+        "_size_chars",
+        "_sorted_keys",
+        "history",
+        "leases",
+        "revision",
+    )
 
     def __init__(self, chars_max: int = STORE_CHARS_MAX) -> None:
         self.revision = 0
@@ -42,8 +51,10 @@ class Keyspace:
         # Built by the first range operation, and maintained from then on.
         self._sorted_keys: list[str] | None = None
         self._chars_max = chars_max
-        self._weight = 0  # the estimated size of all values, in characters
-        self._weight_due = min(HISTORY_CHARS_MAX, chars_max)  # the size that triggers the next automatic compaction
+        self._size_chars = 0  # the estimated size of all values, in characters
+        self._compact_at_chars = min(
+            HISTORY_CHARS_MAX, chars_max
+        )  # the size that triggers the next automatic compaction
 
     def __len__(self) -> int:
         return len(self._items)
@@ -83,17 +94,17 @@ class Keyspace:
                 return self.fail(f"scan exceeds {REPLY_CHARS_MAX} characters: narrow it")
         return Reply("ok", None, self.revision, items=tuple(found))
 
-    def page(self, asked: Range, chars_max: int) -> Reply:
+    def page(self, request: Range, chars_max: int) -> Reply:
         """Read as much of a range as its limit and `chars_max` allow. The caller must check the revision first."""
-        keys = self.keys(asked.first, asked.end)
+        keys = self.keys(request.first, request.end)
         previous = {}
-        if 0 < asked.revision < self.revision:
-            previous = self.history.replaced_since(asked.revision, asked.first, asked.end)
+        if 0 < request.revision < self.revision:
+            previous = self.history.replaced_since(request.revision, request.first, request.end)
             keys = sorted({**dict.fromkeys(keys), **previous})
         candidates = [previous[key] if key in previous else self._items[key] for key in keys]
         existing = [item for item in candidates if item is not None]
         page: list[KeyValue] = []
-        for item in existing[: asked.limit]:
+        for item in existing[: request.limit]:
             chars_max -= len(item.key) + len(item.value)
             if chars_max < 0:
                 break
@@ -126,7 +137,7 @@ class Keyspace:
         history = self.history
         history.changes.append(changed)
         history.replaced.append(item)
-        self._weight += len(value) + CHANGE_CHARS
+        self._size_chars += len(value) + CHANGE_CHARS
 
     def remove(self, key: str, revision: int) -> bool:
         """Delete `key` at `revision`. Return False, changing nothing, if it does not exist."""
@@ -140,7 +151,7 @@ class Keyspace:
         self.revision = revision
         self.history.changes.append(KeyValue(key, "", 0, revision, 0))
         self.history.replaced.append(item)
-        self._weight += CHANGE_CHARS
+        self._size_chars += CHANGE_CHARS
         return True
 
     def _remove_all(self, keys: list[str]) -> int:
@@ -152,18 +163,18 @@ class Keyspace:
         """Return the reason to reject a put with `lease` (0 for none), or "". This may compact the history."""
         if lease and lease not in self.leases:
             return NO_LEASE
-        return NO_SPACE if self._weight > self._weight_due and not self._make_room() else ""
+        return NO_SPACE if self._size_chars > self._compact_at_chars and not self._make_room() else ""
 
     def _make_room(self) -> bool:
         """Compact the older half of the history, or all of it if necessary. Return whether the quota is met."""
         self._compact_history(self.history.middle_revision())
-        if self._weight > self._chars_max:
+        if self._size_chars > self._chars_max:
             self._compact_history(self.revision)
-        self._weight_due = min(self._weight + HISTORY_CHARS_MAX // 2, self._chars_max)
-        return self._weight <= self._chars_max
+        self._compact_at_chars = min(self._size_chars + HISTORY_CHARS_MAX // 2, self._chars_max)
+        return self._size_chars <= self._chars_max
 
     def _compact_history(self, revision: int) -> None:
-        self._weight -= self.history.compact(revision)
+        self._size_chars -= self.history.compact(revision)
 
     # ---- snapshots --------------------------------------------------------------------------------------------------
 
@@ -175,20 +186,20 @@ class Keyspace:
     def replay(self, base: Sequence[KeyValue], changes: Sequence[KeyValue]) -> None:
         """Restore the keys and history from `base` and later `changes`. Raise `ProtocolError` if they conflict."""
         items = {item.key: item for item in base}
-        before = self.history.compacted
+        last_revision = self.history.compacted
         for change in changes:
             item = items.pop(change.key, None)
-            if not (before <= change.mod_revision <= self.revision and _is_valid_next_change(change, item)):
+            if not (last_revision <= change.mod_revision <= self.revision and _is_valid_next_change(change, item)):
                 raise ProtocolError(
                     f"malformed image: invalid change of {change.key!r} at revision {change.mod_revision}"
                 )
-            before = change.mod_revision
+            last_revision = change.mod_revision
             self.history.changes.append(change)
             self.history.replaced.append(item)
             if change.version:
                 items[change.key] = change
         self._items = items
-        self._weight = estimate_size(base) + estimate_size(changes)
+        self._size_chars = estimate_size(base) + estimate_size(changes)
         for item in items.values():
             if item.lease:
                 if item.lease not in self.leases:

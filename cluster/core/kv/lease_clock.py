@@ -1,4 +1,4 @@
-"""The leader's clock for lease and session expiry, whose readings are replicated through the log.
+"""The leader's clock for lease and session expiry. Its readings ("lease time") are replicated through the log.
 
 Invariants:
 - A time-dependent command carries the time at which it was proposed. Applying it reads no clock.

@@ -60,6 +60,7 @@ class Sessions:
         return sorted(self._sessions.items())
 
     def put(self, session: int, state: Session) -> None:
+        """Add a session, evicting the least recently used one if the limit is reached."""
         while len(self._sessions) >= SESSIONS_MAX:
             self.end(self._least_recently_used())
         self._sessions[session] = state
@@ -89,18 +90,18 @@ class Sessions:
         """Return the time at which the next session expires if it stays idle."""
         return min((state.active_us + SESSION_TTL_US for state in self._sessions.values()), default=None)
 
-    def execute_once(self, asked: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
+    def execute_once(self, request: InSession, now_us: Micros, index: int, perform: Callable[[Write], Reply]) -> Reply:
         """Execute a write through `perform`, or return its cached reply if it is a duplicate."""
-        state = self.touch(asked.session, now_us, index)
+        state = self.touch(request.session, now_us, index)
         if state is None:
             return Reply("unknown", error=NO_SESSION)
-        self._drop_acknowledged(state, asked.unanswered)
-        if asked.sequence < state.unanswered:
+        self._drop_acknowledged(state, request.unanswered)
+        if request.sequence < state.unanswered:
             return Reply("unknown", error="the client has said that it has this answer")
-        if (cached := state.replies.get(asked.sequence)) is not None:
+        if (cached := state.replies.get(request.sequence)) is not None:
             return cached
-        reply = perform(asked.write)
-        self._cache_reply(state, asked.sequence, reply)
+        reply = perform(request.write)
+        self._cache_reply(state, request.sequence, reply)
         return reply
 
     def _drop_acknowledged(self, state: Session, unanswered: int) -> None:

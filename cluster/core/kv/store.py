@@ -127,7 +127,7 @@ class Store(Keyspace):
                 type(command) is Put
                 and not command.lease
                 and len(data) <= KEY_BYTES_MAX
-                and self._weight <= self._weight_due
+                and self._size_chars <= self._compact_at_chars
             ):
                 revision = self.revision + 1
                 self.write(command.key, command.value, 0, revision)
@@ -150,18 +150,18 @@ class Store(Keyspace):
         return Reply("fail", None, self.revision, error=error)
 
     def _put(self, put: Put) -> Reply:
-        if (self._weight > self._weight_due or put.lease) and (reason := self.write_error(put.lease)):
+        if (self._size_chars > self._compact_at_chars or put.lease) and (reason := self.write_error(put.lease)):
             return self.fail(reason)
         revision = self.revision + 1
         self.write(put.key, put.value, put.lease, revision)
         return Reply("ok", None, revision)
 
     def _cas(self, cas: Cas) -> Reply:
-        held = self._items.get(cas.key)
-        current = None if held is None else held.value
+        item = self._items.get(cas.key)
+        current = None if item is None else item.value
         if current != cas.expect:
             return Reply("ok", current, self.revision, swapped=False)
-        return self._put(Put(cas.key, cas.value, 0 if held is None else held.lease))
+        return self._put(Put(cas.key, cas.value, 0 if item is None else item.lease))
 
     def _delete(self, delete: Delete) -> Reply:
         self.remove(delete.key, self.revision + 1)
@@ -194,8 +194,10 @@ class Store(Keyspace):
 
     def due_us(self) -> Micros | None:
         """Return the lease time of the next possible lease or session expiry, when the leader proposes a timestamp."""
-        known = [due for due in (self.leases.earliest_us(self.time_us), self.sessions.earliest_us()) if due is not None]
-        return min(known, default=None)
+        deadlines = [
+            due for due in (self.leases.earliest_us(self.time_us), self.sessions.earliest_us()) if due is not None
+        ]
+        return min(deadlines, default=None)
 
     def _grant(self, grant: Grant) -> Reply:
         if len(self.leases) >= LEASES_MAX:
@@ -205,10 +207,10 @@ class Store(Keyspace):
         return Reply("ok", None, self.revision, body=Leased(self.applied, grant.ttl_us, grant.ttl_us))
 
     def _keep_alive(self, keep: KeepAlive) -> Reply:
-        held = self.leases.renew(keep.lease, self.time_us)
-        if held is None:
+        lease = self.leases.renew(keep.lease, self.time_us)
+        if lease is None:
             return self.fail(NO_LEASE)
-        return Reply("ok", None, self.revision, body=Leased(keep.lease, held.ttl_us, held.ttl_us))
+        return Reply("ok", None, self.revision, body=Leased(keep.lease, lease.ttl_us, lease.ttl_us))
 
     def _revoke(self, revoke: Revoke) -> Reply:
         if revoke.lease not in self.leases:
@@ -226,8 +228,8 @@ class Store(Keyspace):
     def _close_session(self, close: CloseSession) -> Reply:
         return Reply("ok", None, self.revision) if self.sessions.end(close.session) else self.fail(NO_SESSION)
 
-    def _in_session(self, once: InSession) -> Reply:
-        return self.sessions.execute_once(once, self.time_us, self.applied, self._execute)
+    def _in_session(self, request: InSession) -> Reply:
+        return self.sessions.execute_once(request, self.time_us, self.applied, self._execute)
 
     # ---- reads ------------------------------------------------------------------------------------------------------
 
@@ -244,12 +246,12 @@ class Store(Keyspace):
         return self._time_to_live(read, now_us)
 
     def _time_to_live(self, request: TimeToLive, now_us: Micros) -> Reply:
-        held = self.leases.find(request.lease)
-        if held is None:
+        lease = self.leases.find(request.lease)
+        if lease is None:
             return self.fail(NO_LEASE)
-        left_us = max(0, held.deadline_us - max(now_us, self.time_us))
-        keys = tuple(sorted(held.keys)[:LEASE_KEYS_SHOWN])
-        return Reply("ok", None, self.revision, body=Leased(request.lease, held.ttl_us, left_us, keys))
+        left_us = max(0, lease.deadline_us - max(now_us, self.time_us))
+        keys = tuple(sorted(lease.keys)[:LEASE_KEYS_SHOWN])
+        return Reply("ok", None, self.revision, body=Leased(request.lease, lease.ttl_us, left_us, keys))
 
     # ---- snapshots --------------------------------------------------------------------------------------------------
 
@@ -275,12 +277,12 @@ class Store(Keyspace):
                 self.time_us,
                 history.compacted,
                 history.dropped,
-                self._weight_due,
+                self._compact_at_chars,
             ),
             tuple(self.base()),
             tuple(history.changes),
-            tuple(image.LeaseImage(lease, held.ttl_us, held.deadline_us) for lease, held in self.leases.items()),
-            tuple(image.SessionImage.of(session, held) for session, held in self.sessions.items()),
+            tuple(image.LeaseImage(lease, state.ttl_us, state.deadline_us) for lease, state in self.leases.items()),
+            tuple(image.SessionImage.of(session, state) for session, state in self.sessions.items()),
         )
 
     def _restore_image(self, snapshot: image.Image) -> None:
@@ -290,7 +292,7 @@ class Store(Keyspace):
         self.revision = counters.revision
         self.digest = counters.digest
         self.time_us = counters.time_us
-        self._weight_due = counters.weight_due
+        self._compact_at_chars = counters.weight_due
         history.compacted = counters.compacted
         history.dropped = counters.dropped
         for lease in snapshot.leases:

@@ -15,10 +15,10 @@ from cluster.core.kv.ops import Branch, Compare, Delete, Deleted, KeyValue, Page
 
 _ABSENT = KeyValue("", "", 0, 0, 0)
 _TARGETS: dict[str, Callable[[KeyValue], int]] = {
-    "version": lambda held: held.version,
-    "create": lambda held: held.create_revision,
-    "mod": lambda held: held.mod_revision,
-    "lease": lambda held: held.lease,
+    "version": lambda item: item.version,
+    "create": lambda item: item.create_revision,
+    "mod": lambda item: item.mod_revision,
+    "lease": lambda item: item.lease,
 }
 
 
@@ -39,11 +39,11 @@ def transact(store: Keyspace, txn: Txn) -> Reply:
     return Reply("ok", None, store.revision, body=Branch(succeeded, tuple(replies)))
 
 
-def is_comparison_true(compare: Compare, held: KeyValue | None) -> bool:
+def is_comparison_true(compare: Compare, item: KeyValue | None) -> bool:
     """Evaluate a comparison against a key's state, which is None if the key does not exist."""
     if compare.target == "value":
-        return held is not None and _compare_values(held.value, compare.relation, compare.operand)
-    return _compare_values(_TARGETS[compare.target](held or _ABSENT), compare.relation, compare.operand)
+        return item is not None and _compare_values(item.value, compare.relation, compare.operand)
+    return _compare_values(_TARGETS[compare.target](item or _ABSENT), compare.relation, compare.operand)
 
 
 def _compare_values(left: str | int, relation: str, right: str | int) -> bool:

@@ -137,8 +137,8 @@ def _check_mode(mode: str) -> str:
     return "" if mode in MODES else f"a read is {', '.join(MODES[:-1])} or {MODES[-1]}"
 
 
-def _check_number(number: int, what: str) -> str:
-    return "" if 0 <= number <= _COUNT_MAX else f"{what} must be from 0 to {_COUNT_MAX}"
+def _check_number(number: int, field: str) -> str:
+    return "" if 0 <= number <= _COUNT_MAX else f"{field} must be from 0 to {_COUNT_MAX}"
 
 
 # ---- transactions ---------------------------------------------------------------------------------------------------
@@ -177,7 +177,7 @@ def _check_written_once(branch: Sequence[TxnStep]) -> str:
     """Reject a branch that writes a key twice: a watcher could not order two changes with the same revision."""
     keys = [step.key for step in branch if isinstance(step, (Put, Delete))]
     spans = [(step.first, step.end) for step in branch if isinstance(step, DeleteRange)]
-    if len(keys) != len(dict.fromkeys(keys)) or any(span.contains(*one, key) for one in spans for key in keys):
+    if len(keys) != len(dict.fromkeys(keys)) or any(span.contains(*bounds, key) for bounds in spans for key in keys):
         return "a transaction writes a key once"
     return ""
 
@@ -189,8 +189,8 @@ def _transaction_bytes(txn: Txn) -> int:
     return sum(len(text.encode(errors="replace")) for text in texts)
 
 
-def _check_number_field(key: str) -> Callable[[Any], str]:
-    return lambda operation: _check_number(getattr(operation, key), key)
+def _check_number_field(field: str) -> Callable[[Any], str]:
+    return lambda operation: _check_number(getattr(operation, field), field)
 
 
 _VALIDATORS: dict[type, Callable[[Any], str]] = {

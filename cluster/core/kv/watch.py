@@ -73,8 +73,8 @@ class Watches:
 
     def close(self, token: int, store: Keyspace) -> list[WatchReply]:
         """End a watch at its client's request, and return the final reply if the watch existed."""
-        gone = self._watchers.pop(token, None)
-        return [] if gone is None else [WatchReply(token, Reply("ok", None, store.revision), False)]
+        watcher = self._watchers.pop(token, None)
+        return [] if watcher is None else [WatchReply(token, Reply("ok", None, store.revision), False)]
 
     def advance(self, store: Keyspace) -> list[WatchReply]:
         """Return the new batches and cancellations for all watchers."""

@@ -104,6 +104,7 @@ def on_vote_response(s: RaftState, voter: NodeId, message: RequestVoteResponse, 
 
 
 def count_votes(s: RaftState, now: Micros) -> None:
+    """Act on the votes so far: step down if lost; if won, start the election after a PreVote, or become leader."""
     outcome = vote_result(s.halves, s.votes)
     if outcome is Outcome.LOST:
         become_follower(s, RoleReason(RoleEvent.REFUSED, _voters_by_response(s, granted=False)), now)

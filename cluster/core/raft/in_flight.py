@@ -76,9 +76,9 @@ class SnapshotStream(msgspec.Struct):
         if self.sent >= len(data) or self.sent - self.held >= SNAPSHOT_CHUNKS_MAX * SNAPSHOT_CHUNK_BYTES:
             return None
         offset = self.sent
-        piece = data[offset : offset + SNAPSHOT_CHUNK_BYTES]
-        self.sent += len(piece)
-        return offset, piece
+        chunk = data[offset : offset + SNAPSHOT_CHUNK_BYTES]
+        self.sent += len(chunk)
+        return offset, chunk
 
 
 class IncomingSnapshot(msgspec.Struct):

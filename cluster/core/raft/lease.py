@@ -36,8 +36,8 @@ def is_valid(s: RaftState, now: Micros) -> bool:
     return not s.other_voters or (sent_us is not None and now < sent_us + lease_us(s.policy))
 
 
-def broadcast_time_us(beats: deque[tuple[int, Micros]], seq: int) -> Micros | None:
-    """Return the send time of broadcast `seq`, or None if it is unknown. Drop earlier broadcasts from `beats`."""
-    while beats and beats[0][0] < seq:
-        beats.popleft()
-    return beats[0][1] if beats and beats[0][0] == seq else None
+def broadcast_time_us(send_times: deque[tuple[int, Micros]], seq: int) -> Micros | None:
+    """Return the send time of broadcast `seq`, or None if it is unknown. Drop earlier broadcasts from `send_times`."""
+    while send_times and send_times[0][0] < seq:
+        send_times.popleft()
+    return send_times[0][1] if send_times and send_times[0][0] == seq else None

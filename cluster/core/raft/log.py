@@ -72,9 +72,9 @@ class Log:
     def truncate(self, from_index: int) -> None:
         """Delete the entry at `from_index` and all later entries."""
         if not self.first_index <= from_index <= self.last_index:
-            held = f"{self.first_index}..{self.last_index}"
+            bounds = f"{self.first_index}..{self.last_index}"
             raise InvariantViolation(
-                "truncation stays inside the log", f"cannot truncate at {from_index}: the log holds {held}"
+                "truncation stays inside the log", f"cannot truncate at {from_index}: the log holds {bounds}"
             )
         self._runs_cache = None
         del self._entries[from_index - self.first_index :]
@@ -90,8 +90,8 @@ class Log:
         self._runs_cache = None
         term = self.term_at(to_index)
         del self._entries[: to_index + 1 - self.first_index]
-        gone = bisect_right(self._run_starts, to_index) - 1
-        del self._run_starts[:gone], self._run_terms[:gone]
+        dropped_runs = bisect_right(self._run_starts, to_index) - 1
+        del self._run_starts[:dropped_runs], self._run_terms[:dropped_runs]
         self.first_index = to_index + 1
         self.base_term = term
         if not self._entries:

@@ -89,7 +89,7 @@ class Raft:
 
     `voters` is the initial configuration, which must be the same on every node. The keyword arguments are the state
     recovered from disk. `base` is the (index, term) of the entry before `entries`; its index must not exceed the
-    snapshot's.
+    snapshot's. `dice` is the random number generator for election timeouts.
     """
 
     def __init__(
@@ -254,13 +254,13 @@ def _on_tick(s: RaftState, input: Tick, now: Micros) -> None:
 def _tick_as_leader(s: RaftState, now: Micros) -> None:
     """Step down if the disk has stalled or the quorum is lost. Otherwise send a heartbeat if one is due."""
     if s.storage.is_stalled(now, s.policy.storage_stall_us):
-        since = now - (s.storage.oldest_us() or now)
-        s.ready.events.append(StorageStalled(since))
-        become_follower(s, RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=since // MS), now)
+        stalled_us = now - (s.storage.oldest_us() or now)
+        s.ready.events.append(StorageStalled(stalled_us))
+        become_follower(s, RoleReason(RoleEvent.STORAGE_STALLED, duration_ms=stalled_us // MS), now)
         return
-    silence = now - s.quorum_contact_us(now)
-    if s.policy.check_quorum and silence >= s.policy.election_max_us:
-        become_follower(s, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence // MS), now)
+    silence_us = now - s.quorum_contact_us(now)
+    if s.policy.check_quorum and silence_us >= s.policy.election_max_us:
+        become_follower(s, RoleReason(RoleEvent.QUORUM_LOST, duration_ms=silence_us // MS), now)
         return
     if s.transfer is not None and now >= s.transfer.until_us:
         s.transfer = None  # the transfer timed out: accept proposals again
@@ -337,16 +337,16 @@ def _finish_step(s: RaftState, ready: Ready, now: Micros) -> None:
     """Fill `ready` with the step's disk write, the messages that can be sent, and newly committed entries."""
     if s.change_pending and s.role is Role.LEADER:
         advance_change(s, now)
-    mailbox = s.storage
-    known = mailbox.submitted_hard_state
-    changed = s.term != known.term or s.vote != known.vote
+    storage = s.storage
+    submitted = storage.submitted_hard_state
+    changed = s.term != submitted.term or s.vote != submitted.vote
     if changed or s.unsaved_from is not None or s.unsaved_snapshot is not None:
         _persist(s, HardState(s.term, s.vote) if changed else None, now)
     if s.messages:
-        if mailbox.hard_state_durable:
+        if storage.hard_state_durable:
             ready.sends += s.messages
         else:
-            mailbox.hold_all(s.messages)
+            storage.hold_all(s.messages)
         s.messages = []
     if s.deferred:
         _send_or_defer(s, ready)
@@ -368,6 +368,7 @@ def _due_us(s: RaftState) -> Micros:
 
 
 def _persist(s: RaftState, hard: HardState | None, now: Micros) -> None:
+    """Put the step's changes to the term, vote, log and snapshot into one `Persist`."""
     last = s.log.last_index
     first = s.unsaved_from if s.unsaved_from is not None else last + 1
     token = s.storage.submit(hard, last, now)
@@ -385,17 +386,19 @@ def _with_snapshot(s: RaftState, persist: Persist) -> Persist:
 
 
 def _send_or_defer(s: RaftState, ready: Ready) -> None:
-    mailbox = s.storage
-    for each in s.deferred:
-        token = mailbox.token_for_durable(each.promises)
+    """Send each deferred message whose entries are durable, and hold the others until their write completes."""
+    storage = s.storage
+    for deferred in s.deferred:
+        token = storage.token_for_durable(deferred.promises)
         if token:
-            mailbox.hold(token, each.to, each.message)
+            storage.hold(token, deferred.to, deferred.message)
         else:
-            ready.sends.append((each.to, each.message))
+            ready.sends.append((deferred.to, deferred.message))
     s.deferred = []
 
 
 def _collect_committed(s: RaftState, ready: Ready) -> None:
+    """Add the next committed entries to `ready`, for the caller to apply."""
     eager = s.policy.apply_before_commit and s.role is Role.LEADER
     last = min(s.log.last_index if eager else s.commit, s.applied + APPLY_MAX)
     if last > s.applied:

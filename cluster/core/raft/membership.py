@@ -114,7 +114,7 @@ class ConfigurationHistory:
     def may_have_vote(self, node: NodeId, commit: int) -> bool:
         """Return whether `node` is a voter in the configuration at index `commit` or in any later one."""
         return any(
-            each.is_voter(node) for each in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :]
+            config.is_voter(node) for config in self._configurations[max(0, bisect_right(self._indexes, commit) - 1) :]
         )
 
     def compact(self, to_index: int) -> None:
@@ -125,20 +125,20 @@ class ConfigurationHistory:
 
 
 def next_configuration(
-    now: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
+    current: Membership, voters: Iterable[NodeId], learners: Iterable[NodeId], goal: Iterable[NodeId] = ()
 ) -> Membership:
-    """Return the next configuration on the way from `now`, which must not be joint, to `voters`.
+    """Return the next configuration on the way from `current`, which must not be joint, to `voters`.
 
     The result is joint if more than one voter changes. With a `goal`, further steps follow: its nodes that are not yet
     voters become learners, and a voter that will be demoted at the end is already listed among the learners.
     """
-    wanted = {*voters}
-    later = {*goal}
-    one_step = len(wanted ^ {*now.voters}) <= 1
-    learning = ({*learners} - (later or wanted)) | (later - wanted)
+    new_voters = {*voters}
+    goal_voters = {*goal}
+    one_step = len(new_voters ^ {*current.voters}) <= 1
+    new_learners = ({*learners} - (goal_voters or new_voters)) | (goal_voters - new_voters)
     return Membership(
-        tuple(sorted_by_number(wanted)),
-        () if one_step else now.voters,
-        tuple(sorted_by_number(learning)),
-        tuple(sorted_by_number(later)),
+        tuple(sorted_by_number(new_voters)),
+        () if one_step else current.voters,
+        tuple(sorted_by_number(new_learners)),
+        tuple(sorted_by_number(goal_voters)),
     )

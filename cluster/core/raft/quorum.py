@@ -58,9 +58,9 @@ def vote_result(halves: Halves, votes: Mapping[NodeId, bool]) -> Outcome:
 
 
 def _half_result(half: Sequence[NodeId], votes: Mapping[NodeId, bool]) -> Outcome:
-    answers = [votes[voter] for voter in half if voter in votes]
+    responses = [votes[voter] for voter in half if voter in votes]
     needed = majority(len(half))
-    granted = sum(answers)
+    granted = sum(responses)
     if granted >= needed:
         return Outcome.WON
-    return Outcome.LOST if granted + len(half) - len(answers) < needed else Outcome.OPEN
+    return Outcome.LOST if granted + len(half) - len(responses) < needed else Outcome.OPEN

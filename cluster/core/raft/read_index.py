@@ -60,6 +60,6 @@ class ReadIndexQueue:
     def reject_all(self, reason: str) -> list[ReadReady | ReadRejected]:
         """Reject all pending reads. Called when the leader steps down."""
         self.requeue()
-        refused: list[ReadReady | ReadRejected] = [ReadRejected(context, reason) for context in self.waiting]
+        rejected: list[ReadReady | ReadRejected] = [ReadRejected(context, reason) for context in self.waiting]
         self.waiting = []
-        return refused
+        return rejected

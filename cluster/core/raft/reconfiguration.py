@@ -74,12 +74,12 @@ def invalid_change_reason(config: Membership, change: ChangeMembership) -> str:
 
 def target_membership(config: Membership, change: ChangeMembership) -> tuple[set[str], set[str]]:
     """Return the final (voters, learners) after `change`, merged with any change whose new nodes are catching up."""
-    waiting = {*config.goal} - {*config.voters}
+    catching_up = {*config.goal} - {*config.voters}
     voters = {*config.goal} or {*config.voters}
-    if waiting & {*change.remove, *change.learn}:
+    if catching_up & {*change.remove, *change.learn}:
         voters |= {*config.voters}  # the replacement is cancelled, so keep the voters that were going to leave
     voters = (voters | {*change.add}) - {*change.learn, *change.remove}
-    learners = (({*config.learners} - waiting) | {*change.learn}) - {*change.remove, *change.add}
+    learners = (({*config.learners} - catching_up) | {*change.learn}) - {*change.remove, *change.add}
     return voters, learners
 
 
@@ -102,12 +102,12 @@ def _promote_learners(s: RaftState, now: Micros) -> None:
     """Promote new nodes to voters together once they have caught up, without waiting for unresponsive ones."""
     config = s.config
     new = [node for node in config.goal if node not in config.voters]
-    ready = [node for node in new if _caught_up(s, node)]
-    if len(ready) == len(new):
+    caught_up = [node for node in new if _caught_up(s, node)]
+    if len(caught_up) == len(new):
         _append_configuration(s, next_configuration(config, config.goal, config.learners), now)
-    elif ready and not any(_responded_recently(s, node) for node in new if node not in ready):
+    elif caught_up and not any(_responded_recently(s, node) for node in new if node not in caught_up):
         _append_configuration(
-            s, next_configuration(config, (*config.voters, *ready), config.learners, config.goal), now
+            s, next_configuration(config, (*config.voters, *caught_up), config.learners, config.goal), now
         )
 
 

@@ -76,15 +76,15 @@ def broadcast(s: RaftState, now: Micros) -> None:
     s.broadcast_times.append((s.seq, now))
     if s.commit >= s.noop_index:
         s.reads.begin_round(s.seq, s.commit)
-    shared: dict[tuple[int, bool], AppendEntries] = {}
+    message_cache: dict[tuple[int, bool], AppendEntries] = {}
     last_index = s.log.last_index
     for peer, progress in s.progress.items():
         # Send an empty message if there are no new entries, the window is full, or a probe is outstanding.
-        if progress.next_index > last_index or not _send_entries(s, peer, progress, shared):
+        if progress.next_index > last_index or not _send_entries(s, peer, progress, message_cache):
             if progress.stream is not None:
                 request_snapshot_progress(s, peer, progress.stream)
             else:
-                s.send(peer, _append_message(s, progress.next_index, shared, empty=True))
+                s.send(peer, _append_message(s, progress.next_index, message_cache, empty=True))
     if not s.other_voters:
         s.ready.reads.extend(s.reads.confirm(s.seq))  # a single voter is its own majority
 
@@ -94,9 +94,9 @@ def replicate(s: RaftState, now: Micros) -> None:
     if s.reads.wants_broadcast():
         broadcast(s, now)
         return
-    shared: dict[tuple[int, bool], AppendEntries] = {}
+    message_cache: dict[tuple[int, bool], AppendEntries] = {}
     for peer, progress in s.progress.items():
-        _send_entries(s, peer, progress, shared)
+        _send_entries(s, peer, progress, message_cache)
 
 
 def notify_removed(s: RaftState) -> bool:
@@ -117,7 +117,7 @@ def notify_removed(s: RaftState) -> bool:
 
 
 def _send_entries(
-    s: RaftState, peer: NodeId, progress: Progress, shared: dict[tuple[int, bool], AppendEntries]
+    s: RaftState, peer: NodeId, progress: Progress, message_cache: dict[tuple[int, bool], AppendEntries]
 ) -> bool:
     """Send the entries that `peer` lacks, within its flow control window. Return whether any were sent."""
     sent = False
@@ -125,7 +125,7 @@ def _send_entries(
         assert s.snapshot is not None, "a log is only compacted behind a snapshot"
         progress.start_snapshot(s.snapshot)
     while progress.next_index <= s.log.last_index and progress.may_send():
-        message = _append_message(s, progress.next_index, shared, empty=False)
+        message = _append_message(s, progress.next_index, message_cache, empty=False)
         s.send(peer, message)
         progress.record_sent(message.prev_index + len(message.entries))
         sent = True
@@ -133,14 +133,14 @@ def _send_entries(
 
 
 def _append_message(
-    s: RaftState, next_index: int, shared: dict[tuple[int, bool], AppendEntries], *, empty: bool
+    s: RaftState, next_index: int, message_cache: dict[tuple[int, bool], AppendEntries], *, empty: bool
 ) -> AppendEntries:
-    message = shared.get((next_index, empty))
+    message = message_cache.get((next_index, empty))
     if message is None:
         prev = next_index - 1
         entries = () if empty else s.log.next_batch(next_index)
         message = AppendEntries(s.term, prev, s.log.term_at(prev), entries, s.commit, s.seq)
-        shared[next_index, empty] = message
+        message_cache[next_index, empty] = message
     return message
 
 
@@ -207,6 +207,7 @@ def advance_commit(s: RaftState, now: Micros) -> None:
 
 
 def commit_to(s: RaftState, index: int) -> None:
+    """Advance the commit index to `index`. On a leader, report the commit and any configuration that it commits."""
     if not s.commit <= index <= s.log.last_index:
         raise InvariantViolation(
             "commit stays in the log",
@@ -230,16 +231,16 @@ def confirm_reads(s: RaftState, now: Micros) -> None:
 
 def advance_transfer(s: RaftState) -> None:
     """Send `TimeoutNow` to the leadership transfer target once its log is up to date (thesis §3.10)."""
-    handover = s.transfer
-    if handover is None or handover.told:
+    transfer = s.transfer
+    if transfer is None or transfer.told:
         return
-    progress = s.progress.get(handover.target)
+    progress = s.progress.get(transfer.target)
     if progress is None:
         s.transfer = None  # the target was removed from the cluster
     if progress is None or progress.match_index < s.log.last_index:
         return
-    handover.told = s.timeout_now_sent = True
-    s.send(handover.target, TimeoutNow(s.term))
+    transfer.told = s.timeout_now_sent = True
+    s.send(transfer.target, TimeoutNow(s.term))
 
 
 # ---- follower -----------------------------------------------------------------------------------------------------
@@ -270,8 +271,8 @@ def on_append_entries(s: RaftState, leader: NodeId, message: AppendEntries, now:
             commit_to(s, commit)
     # Acknowledge new entries once they are durable. Respond to a heartbeat immediately, with the durable index.
     if message.entries:
-        promises = 0 if s.policy.ack_before_fsync else min(matched, log.last_index)
-        s.send(leader, AppendEntriesResponse(s.term, True, matched, 0, 0, message.seq), promises)
+        required_index = 0 if s.policy.ack_before_fsync else min(matched, log.last_index)
+        s.send(leader, AppendEntriesResponse(s.term, True, matched, 0, 0, message.seq), required_index)
     else:
         durable = s.storage.durable_index
         s.send(
@@ -282,8 +283,11 @@ def on_append_entries(s: RaftState, leader: NodeId, message: AppendEntries, now:
 def reject_append(s: RaftState, leader: NodeId, message: AppendEntries) -> None:
     """Reject a message that failed the consistency check, with a hint for the leader's next probe."""
     if message.prev_index <= s.commit:
-        held = f"term {s.log.term_at(message.prev_index)}, but {leader} has term {message.prev_term}"
-        raise InvariantViolation("leader completeness", f"entry {message.prev_index} is committed here with {held}")
+        raise InvariantViolation(
+            "leader completeness",
+            f"committed entry {message.prev_index} has term {s.log.term_at(message.prev_index)} on this node, "
+            f"but term {message.prev_term} in the log of leader {leader}",
+        )
     hint_index, hint_term = s.log.conflict_hint(message.prev_index)
     s.send(leader, AppendEntriesResponse(s.term, False, message.prev_index, hint_index, hint_term, message.seq))
 
@@ -300,6 +304,7 @@ def append_missing(s: RaftState, prev_index: int, entries: tuple[Entry, ...]) ->
 
 
 def truncate(s: RaftState, from_index: int) -> None:
+    """Delete the uncommitted entries from `from_index` on, and revert any configuration among them."""
     if from_index <= s.commit:
         raise InvariantViolation(
             "committed entries stay", f"cannot truncate at {from_index}: the commit index is {s.commit}"

@@ -14,8 +14,8 @@ from cluster.core.types import Role
 class RoleEvent(StrEnum):
     """The events that change a role. The values are stored in recordings."""
 
-    SILENCE = "election_timeout"
-    SILENCE_UNASKED = "election_timeout_without_pre_vote"
+    SILENCE = "election_timeout"  # starts a PreVote
+    SILENCE_UNASKED = "election_timeout_without_pre_vote"  # starts an election directly
     PRE_WON = "pre_vote_won"
     WON = "election_won"
     REFUSED = "election_lost"
@@ -56,8 +56,8 @@ ROLE_TRANSITIONS: dict[tuple[Role, RoleEvent], Role] = {
 }
 
 
-def role_after(role: Role, turn: RoleEvent) -> Role:
-    """Return the role after the event `turn`. Raise `InvariantViolation` if the table has no such transition."""
-    if (role, turn) not in ROLE_TRANSITIONS:
-        raise InvariantViolation("roles change only by the table", f"{role} has no transition for {turn!r}")
-    return ROLE_TRANSITIONS[role, turn]
+def role_after(role: Role, event: RoleEvent) -> Role:
+    """Return the role after the event `event`. Raise `InvariantViolation` if the table has no such transition."""
+    if (role, event) not in ROLE_TRANSITIONS:
+        raise InvariantViolation("roles change only by the table", f"{role} has no transition for {event!r}")
+    return ROLE_TRANSITIONS[role, event]

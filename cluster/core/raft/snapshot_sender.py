@@ -21,8 +21,8 @@ def request_snapshot_progress(s: RaftState, peer: NodeId, stream: SnapshotStream
 
 def send_snapshot_chunks(s: RaftState, peer: NodeId, stream: SnapshotStream) -> None:
     """Send as many chunks as the flow control window allows."""
-    while (piece := stream.next_chunk()) is not None:
-        s.send(peer, _install_message(s, stream, *piece))
+    while (chunk := stream.next_chunk()) is not None:
+        s.send(peer, _install_message(s, stream, *chunk))
 
 
 def _install_message(s: RaftState, stream: SnapshotStream, offset: int, data: bytes) -> InstallSnapshot:

@@ -39,8 +39,8 @@ def on_install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, 
         s.commit = message.index  # by log matching, the local log already has all of these committed entries
     if message.index <= s.commit:
         s.incoming = None
-        held = min(s.commit, s.storage.durable_index)
-        s.send(leader, AppendEntriesResponse(s.term, True, held, 0, 0, message.seq), held)
+        durable_commit = min(s.commit, s.storage.durable_index)
+        s.send(leader, AppendEntriesResponse(s.term, True, durable_commit, 0, 0, message.seq), durable_commit)
         return
     incoming = _receive_buffer(s, message)
     if message.data and message.offset == len(incoming.data):
@@ -58,10 +58,10 @@ def _receive_buffer(s: RaftState, message: InstallSnapshot) -> IncomingSnapshot:
         raise InvariantViolation(
             "snapshots are bounded", f"snapshot of {message.total} bytes exceeds {SNAPSHOT_BYTES_MAX}"
         )
-    known = s.incoming
-    if known is None or (known.index, known.term) != (message.index, message.last_term):
-        known = s.incoming = IncomingSnapshot(message.index, message.last_term, bytearray())
-    return known
+    incoming = s.incoming
+    if incoming is None or (incoming.index, incoming.term) != (message.index, message.last_term):
+        incoming = s.incoming = IncomingSnapshot(message.index, message.last_term, bytearray())
+    return incoming
 
 
 def _install_snapshot(s: RaftState, leader: NodeId, message: InstallSnapshot, data: bytes) -> None:

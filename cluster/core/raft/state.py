@@ -119,7 +119,7 @@ class RaftState:
             else ConfigurationHistory(snapshot.index, snapshot.membership)
         )
         self.config: Membership
-        self.halves: Halves
+        self.halves: Halves  # the set of voters, or both sets during joint consensus
         self.peers: tuple[NodeId, ...]  # all other members, including learners
         self.other_voters: tuple[NodeId, ...]  # all other voters
         self.is_voter: bool  # whether this node is a voter
@@ -141,14 +141,13 @@ class RaftState:
         self.transfer: LeadershipTransfer | None = None
         self.seq = 0  # the sequence number of the latest broadcast in this term
         self.confirm_seq = 0  # leadership is confirmed once a quorum has acknowledged this broadcast
-        self.noop_index = 0
+        self.noop_index = 0  # the index of this leader's first entry
         self.broadcast_index = 0  # the last log index at the latest broadcast
-        self.broadcast_times: deque[tuple[int, Micros]] = deque(
-            maxlen=BROADCAST_TIMES_MAX
-        )  # (seq, send time), for the leader lease
+        # (seq, send time) of recent broadcasts, for the leader lease.
+        self.broadcast_times: deque[tuple[int, Micros]] = deque(maxlen=BROADCAST_TIMES_MAX)
         self.timeout_now_sent = False  # whether `TimeoutNow` was sent in this term
         self.heartbeat_due_us: Micros = 0
-        self.acks_received = 0
+        self.acks_received = 0  # used only by the injected bug `credit_acks_to_wrong_follower`
 
         # The time of the current step, and its output so far.
         self.now: Micros = 0
@@ -156,17 +155,17 @@ class RaftState:
         self.messages: list[tuple[NodeId, RaftMessage]] = []
         self.deferred: list[DeferredMessage] = []
         self.truncated_from: int | None = None
-        self.unsaved_from: int | None = None
+        self.unsaved_from: int | None = None  # the first index that this step must persist
         self.unsaved_snapshot: Snapshot | None = None
         self._record_configurations(entries, base[0] + 1)
         self.use_configuration(self.history.newest)
 
     # ---- writing -------------------------------------------------------------------------------------------------
 
-    def send(self, to: NodeId, message: RaftMessage, promises: int = 0) -> None:
-        """Queue a message until the term, the vote and the log up to index `promises` are durable."""
-        if promises:
-            self.deferred.append(DeferredMessage(to, message, promises))
+    def send(self, to: NodeId, message: RaftMessage, required_index: int = 0) -> None:
+        """Queue a message until the term, the vote and the log up to index `required_index` are durable."""
+        if required_index:
+            self.deferred.append(DeferredMessage(to, message, required_index))
         else:
             self.messages.append((to, message))
 
@@ -206,8 +205,8 @@ class RaftState:
         if self.role is Role.LEADER:
             # Keep replicating to a removed node until it has been notified that its removal is committed.
             self.change_pending |= any(peer not in self.peers for peer in self.progress)
-            fresh = [peer for peer in self.peers if peer not in self.progress]
-            self.replicate_to(fresh)
+            new_peers = [peer for peer in self.peers if peer not in self.progress]
+            self.replicate_to(new_peers)
 
     def replicate_to(self, peers: Iterable[NodeId]) -> None:
         """Start tracking replication progress for `peers`."""
@@ -242,17 +241,17 @@ class RaftState:
             _match_index, self.log.last_index if self.policy.ack_before_fsync else self.storage.durable_index
         )
 
-    def _quorum_value(self, reached: Callable[[Progress], int], own: int) -> int:
-        """Return the highest value of `reached` that a quorum has attained. `own` is this node's value."""
+    def _quorum_value(self, value_of: Callable[[Progress], int], own: int) -> int:
+        """Return the highest value of `value_of` that a quorum has attained. `own` is this node's value."""
         # Fast path for a non-joint configuration. This runs for every acknowledgement that advances a match index.
         if len(self.halves) == 1 and self.voter_progress:
-            values = list(map(reached, self.voter_progress))
+            values = list(map(value_of, self.voter_progress))
             if self.is_voter:
                 values.append(own)
             return held_by_majority(values)
-        held = {peer: reached(progress) for peer, progress in self.progress.items()}
-        held[self.node] = own
-        return committed_index(self.halves, held)
+        values_by_voter = {peer: value_of(progress) for peer, progress in self.progress.items()}
+        values_by_voter[self.node] = own
+        return committed_index(self.halves, values_by_voter)
 
     @property
     def may_campaign(self) -> bool:

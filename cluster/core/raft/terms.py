@@ -79,6 +79,7 @@ def find_blocking_lease(s: RaftState, message: RequestVote, now: Micros) -> Vote
 
 
 def reject_vote(s: RaftState, candidate: NodeId, message: RequestVote, reason: VoteReason) -> None:
+    """Send a vote rejection. A leader also starts replicating to a removed node that requests a pre-vote."""
     s.ready.events.append(VoteDecided(candidate, message.term, message.pre, False, describe_vote(reason), reason))
     s.send(candidate, RequestVoteResponse(s.term, False, message.pre, encode_vote_reason(reason)))
     if s.role is Role.LEADER and message.pre and message.term - 1 <= s.term:

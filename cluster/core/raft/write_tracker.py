@@ -70,11 +70,11 @@ class WriteTracker:
             if write.covers > self.durable_index:
                 self.durable_index = write.covers
         self.hard_state_durable = self._hard_state_token <= self._durable_token
-        released = [each for each in held if each.token <= token] if held else []
+        released = [message for message in held if message.token <= token] if held else []
         if len(released) == len(held):
             held.clear()
         elif released:
-            self._held = deque((each for each in held if each.token > token), HELD_MAX)
+            self._held = deque((message for message in held if message.token > token), HELD_MAX)
         return released
 
     def hold_all(self, messages: list[tuple[NodeId, RaftMessage]]) -> None:

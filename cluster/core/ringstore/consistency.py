@@ -53,5 +53,5 @@ def required_responses(
     return RequiredResponses({ANYWHERE: _majority(natural.total()) + extra.total()})
 
 
-def _majority(of: int) -> int:
-    return of // 2 + 1
+def _majority(count: int) -> int:
+    return count // 2 + 1

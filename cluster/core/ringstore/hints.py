@@ -26,13 +26,13 @@ OFF = "off"
 
 
 class Hints:
-    """The hint queue of each replica. `kept` holds the durable hints recovered from disk, by number."""
+    """The hint queue of each replica. `recovered` holds the durable hints recovered from disk, by number."""
 
-    def __init__(self, state: NodeState, kept: dict[int, Hint]) -> None:
+    def __init__(self, state: NodeState, recovered: dict[int, Hint]) -> None:
         self._state = state
         self._queues: dict[NodeId, deque[tuple[int, Hint]]] = {}
         self._sent: dict[int, tuple[NodeId, int]] = {}  # message id -> (target, number of the hint)
-        for number, hint in sorted(kept.items()):
+        for number, hint in sorted(recovered.items()):
             self._queues.setdefault(hint.target, deque()).append((number, hint))
 
     def start(self) -> None:
@@ -103,5 +103,5 @@ class Hints:
         if self._state.policy.hints == DURABLE:
             self._state.persist(done=(number,))
 
-    def _trace_dropped_hint(self, target: NodeId, key: str, why: str) -> None:
-        self._state.trace("hint.dropped", target=target, key=key, why=why)
+    def _trace_dropped_hint(self, target: NodeId, key: str, reason: str) -> None:
+        self._state.trace("hint.dropped", target=target, key=key, why=reason)

@@ -64,7 +64,7 @@ PURGE_EVERY_US: Micros = SECOND
 
 
 class RingStore:
-    """One node's store. `rows` and `hints` are recovered from disk, and `life` must increase on every restart."""
+    """One node's store. `rows` and `hints` are recovered from disk, and `generation` increases on every restart."""
 
     def __init__(
         self,
@@ -72,11 +72,11 @@ class RingStore:
         ring: Ring,
         policy: RingstorePolicy,
         rng: Rng,
-        life: int,
+        generation: int,
         rows: Iterable[tuple[str, Row]] = (),
         hints: Mapping[int, Hint] | None = None,
     ) -> None:
-        self._state = state = NodeState(node, ring, policy, rng, life)
+        self._state = state = NodeState(node, ring, policy, rng, generation)
         for key, cells in rows:
             state.rows.merge(key, cells)
         self._hints = Hints(state, dict(hints or {}))
@@ -186,7 +186,7 @@ class RingStore:
         if self._state.update_ring(input.members):
             self._topology.on_ring_changed()
 
-    def _on_gain_fetched(self, input: RangesStreamed) -> None:
+    def _on_ranges_streamed(self, input: RangesStreamed) -> None:
         self._topology.record_ranges_streamed(input.author, input.node, input.epoch)
 
     # ---- as a replica -------------------------------------------------------------------------------------------
@@ -220,7 +220,7 @@ class RingStore:
         """Route an acknowledgement to the pending write, hint or read repair. Ignore a late one."""
         _ = self._writes.on_ack(sender, message.id) or self._hints.on_ack(message.id) or self._reads.on_ack(message.id)
 
-    def _on_refused(self, sender: NodeId, message: Rejected) -> None:
+    def _on_rejected(self, sender: NodeId, message: Rejected) -> None:
         self._writes.on_rejected(sender, message.id)
         self._topology.on_rejected(message.member)
 
@@ -251,7 +251,7 @@ _INPUTS: dict[type[StoreInput], Callable[[RingStore, Any], None]] = {
     Persisted: RingStore._on_persisted,
     SuspicionsChanged: RingStore._on_suspicions,
     RingUpdate: RingStore._on_ring_entries,
-    RangesStreamed: RingStore._on_gain_fetched,
+    RangesStreamed: RingStore._on_ranges_streamed,
 }
 _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
     Mutate: RingStore._on_mutate,
@@ -264,7 +264,7 @@ _MESSAGES: dict[type[Message], Callable[[RingStore, NodeId, Any], None]] = {
     Sampled: lambda store, sender, message: store._sampling.on_response(message),
     StreamRequest: lambda store, sender, message: store._streams.on_request(sender, message),
     StreamPage: lambda store, sender, message: store._streams.on_page(sender, message),
-    Rejected: RingStore._on_refused,
+    Rejected: RingStore._on_rejected,
     ShadowRequest: RingStore._on_shadow_request,
     ShadowResponse: lambda store, sender, message: None,  # a late response: the shadow round is over
 }

@@ -17,7 +17,7 @@ MutationSource = Literal["write", "hint", "repair"]
 
 
 class Mutate(msgspec.Struct, frozen=True, array_like=True, tag="m"):
-    """Asks a replica to merge `cells` into a row. `why` tells a client write from a hint or a repair."""
+    """A request to merge `cells` into a row. `why` is the source: a client write, a hint or a repair."""
 
     id: int
     key: str

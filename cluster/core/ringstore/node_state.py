@@ -118,9 +118,9 @@ def leaf_of(key: str) -> int:
 
 
 class NodeState:
-    """The shared state of one node. `life` is its generation number, which keeps ids unique across restarts."""
+    """The shared state of one node. `generation` is its generation number, which keeps ids unique across restarts."""
 
-    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, rng: Rng, life: int) -> None:
+    def __init__(self, node: NodeId, ring: Ring, policy: RingstorePolicy, rng: Rng, generation: int) -> None:
         self.node = node
         self.policy = policy
         self.rng = rng
@@ -133,7 +133,7 @@ class NodeState:
         self.wall: Micros = 0
         self.effects: list[StoreEffect] = []
         self.to_self: deque[Message] = deque()
-        self._ids = life << 32
+        self._ids = generation << 32
         self._timers: list[tuple[Micros, int, Callable[..., None], tuple[Any, ...]]] = []
         self._persisting: dict[int, tuple[Persist, Callable[[], None] | None]] = {}
 
@@ -143,14 +143,14 @@ class NodeState:
     def due_us(self) -> Micros:
         return self._timers[0][0] if self._timers else NEVER_US
 
-    def call_later(self, after_us: Micros, then: Callable[..., None], *arguments: Any) -> None:
-        """Call `then` once after `after_us`. Timers cannot be cancelled, so callbacks must tolerate stale calls."""
-        heappush(self._timers, (self.now + after_us, self.next_id(), then, arguments))
+    def call_later(self, after_us: Micros, callback: Callable[..., None], *arguments: Any) -> None:
+        """Call `callback` once after `after_us`. Timers cannot be cancelled, so callbacks must tolerate stale calls."""
+        heappush(self._timers, (self.now + after_us, self.next_id(), callback, arguments))
 
     def run_due_timers(self) -> None:
         while self._timers and self._timers[0][0] <= self.now:
-            _, _, then, arguments = heappop(self._timers)
-            then(*arguments)
+            _, _, callback, arguments = heappop(self._timers)
+            callback(*arguments)
 
     def next_id(self) -> int:
         self._ids += 1
@@ -190,7 +190,7 @@ class NodeState:
 
     def persist(
         self,
-        then: Callable[[], None] | None = None,
+        callback: Callable[[], None] | None = None,
         *,
         rows: tuple[tuple[str, dict[str, Cell]], ...] = (),
         hints: tuple[tuple[int, Hint], ...] = (),
@@ -200,24 +200,25 @@ class NodeState:
         wipe: bool = False,
         ring: tuple[tuple[NodeId, Member], ...] = (),
     ) -> None:
-        """Emit a `Persist` effect, and call `then` once it is durable."""
-        work = Persist(self.next_id(), rows, hints, done, purged, removed, wipe, ring)
-        self._persisting[work.token] = (work, then)
-        self.effects.append(work)
+        """Emit a `Persist` effect, and call `callback` once it is durable."""
+        write = Persist(self.next_id(), rows, hints, done, purged, removed, wipe, ring)
+        self._persisting[write.token] = (write, callback)
+        self.effects.append(write)
 
     def on_persisted(self, token: int) -> None:
         """Apply a completed disk write to the in-memory rows, and run its callback."""
-        work, then = self._persisting.pop(token)
-        if work.wipe:
+        write, callback = self._persisting.pop(token)
+        if write.wipe:
             self.rows.clear()
-        for key, cells in work.rows:
+        for key, cells in write.rows:
             self._merge_durable_cells(key, cells)
-        for key, column, stamp in work.purged:
+        for key, column, stamp in write.purged:
             self.rows.purge(key, column, stamp)
-        if then is not None:
-            then()
+        if callback is not None:
+            callback()
 
     def _merge_durable_cells(self, key: str, cells: dict[str, Cell]) -> None:
+        """Merge cells into a row, and trace each value that is discarded although the winning writer never read it."""
         before = self.rows.get(key)
         new = self.rows.merge(key, cells)
         if not self.policy.conflict_notify:
@@ -228,5 +229,5 @@ class NodeState:
             winner, loser = (cell, before[column]) if column in new else (before[column], cell)
             if winner.over >= loser.stamp:
                 continue  # the winning writer had read the losing cell or a later one
-            hidden = "lost though later" if loser.over >= winner.stamp else "concurrent"
-            self.trace("cell.hidden", key=key, column=column, how=hidden, kept=winner.value, lost=loser.value)
+            conflict_kind = "lost though later" if loser.over >= winner.stamp else "concurrent"
+            self.trace("cell.hidden", key=key, column=column, how=conflict_kind, kept=winner.value, lost=loser.value)

@@ -20,8 +20,8 @@ import msgspec
 from cluster.core.ringstore.ring import Member, MemberStatus, Ring
 from cluster.core.types import NodeId
 
-_READ_STANDINGS = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
-_JOINING_STANDINGS = (MemberStatus.JOINING, MemberStatus.FILLED)
+_READ_STATUSES = (MemberStatus.FILLED, MemberStatus.NORMAL, MemberStatus.LEAVING, MemberStatus.REMOVING)
+_JOINING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED)
 # The data centre name that matches all nodes and ignores racks, like Cassandra's SimpleStrategy.
 ANYWHERE = ""
 
@@ -51,10 +51,10 @@ class Placement:
         present = {node: member for node, member in ring.items() if member.standing is not MemberStatus.LEFT}
         # Split ranges at the tokens of current and future members, so that all keys in a range have the same replicas.
         self._ends = sorted({token for member in present.values() for token in member.tokens})
-        current = _RingWalk(node for node in present.items() if node[1].standing in _READ_STANDINGS)
+        current = _RingWalk(node for node in present.items() if node[1].standing in _READ_STATUSES)
         # Adding a node never gives another node a range, so the smallest possible future rings cover every gain.
         staying = [(node, member) for node, member in present.items() if member.standing is MemberStatus.NORMAL]
-        joining = [(node, member) for node, member in present.items() if member.standing in _JOINING_STANDINGS]
+        joining = [(node, member) for node, member in present.items() if member.standing in _JOINING_STATUSES]
         future_rings = [_RingWalk(staying), *(_RingWalk([*staying, node]) for node in joining)]
         self._replicas = [self._replicas_of_range(current, future_rings, end) for end in self._ends]
 

@@ -41,7 +41,7 @@ class PendingRead(msgspec.Struct):
     digests: dict[NodeId, int] = {}  # from every replica that has responded, in order
     rows: dict[NodeId, Row] = {}  # from the replicas that sent their cells
     deciding: tuple[NodeId, ...] = ()  # the first responders that satisfied the consistency level
-    answer: Row = {}
+    answer: Row = {}  # the result, once it is known
     repairs: dict[int, NodeId] = {}  # unacknowledged read repairs: message id -> replica
 
 
@@ -54,6 +54,7 @@ class ReadCoordinator:
         self._repairs: dict[int, int] = {}  # repair message id -> read id
 
     def begin(self, token: int, read: Read) -> None:
+        """Start a client read: query the preferred replicas, or fail immediately if too few are alive."""
         state = self._state
         replicas = state.placement.of(read.key)
         if read.level == EACH_QUORUM:
@@ -69,10 +70,10 @@ class ReadCoordinator:
                 token, Reply("fail", f"unavailable: {len(order)} of {len(replicas.natural)} replicas are alive")
             )
             return
-        enough = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
+        needed = next(n for n in range(1, len(order) + 1) if required.is_met_by(map(state.placement.dc_of, order[:n])))
         id = state.next_id()
-        self._pending_reads[id] = PendingRead(token, read, required, order[:enough], order[enough:])
-        for number, node in enumerate(order[:enough]):
+        self._pending_reads[id] = PendingRead(token, read, required, order[:needed], order[needed:])
+        for number, node in enumerate(order[:needed]):
             state.send(node, Fetch(id, read.key, digest_only=number > 0))
         state.call_later(state.policy.speculate_us, self._speculate, id)
         state.call_later(state.policy.read_timeout_us, self._on_timeout, id)
@@ -99,16 +100,17 @@ class ReadCoordinator:
         shuffled = state.rng.sample(live, len(live))
         return sorted(shuffled, key=lambda node: (node != state.node, state.placement.dc_of(node) != state.own_dc))
 
-    def on_response(self, sender: NodeId, answer: Fetched) -> None:
-        pending_read = self._pending_reads.get(answer.id)
+    def on_response(self, sender: NodeId, response: Fetched) -> None:
+        """Record a replica's row or digest, and resolve the read if the consistency level is met."""
+        pending_read = self._pending_reads.get(response.id)
         if pending_read is None:
             return
-        if answer.cells is not None:
-            pending_read.rows[sender] = answer.cells
+        if response.cells is not None:
+            pending_read.rows[sender] = response.cells
         elif sender in pending_read.rows:
             return  # keep the cells that it already sent, which may be newer than this digest
-        pending_read.digests[sender] = answer.digest
-        self._resolve_if_level_met(answer.id, pending_read)
+        pending_read.digests[sender] = response.digest
+        self._resolve_if_level_met(response.id, pending_read)
 
     def fail_all(self) -> None:
         """Fail all pending reads after this node's removal. They may have counted it as a replica."""
@@ -159,9 +161,9 @@ class ReadCoordinator:
             return
         self._set_result(id, pending_read, merge_rows(pending_read.rows[node] for node in pending_read.deciding))
 
-    def _set_result(self, id: int, pending_read: PendingRead, answer: Row) -> None:
+    def _set_result(self, id: int, pending_read: PendingRead, result: Row) -> None:
         """Set the result and start read repair. Reply immediately unless a blocking repair is outstanding."""
-        pending_read.answer = answer
+        pending_read.answer = result
         if self._state.policy.read_repair != OFF:
             self._repair(id, pending_read)
         if not pending_read.repairs:
@@ -175,9 +177,9 @@ class ReadCoordinator:
         """Send the deciding replicas the cells that they lack, and pending replicas the whole row. Store no hints."""
         state = self._state
         # A replica that sent only a digest already has the result.
-        held = {node: pending_read.rows.get(node, pending_read.answer) for node in pending_read.deciding}
-        held |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY)
-        for node, row in held.items():
+        rows_by_node = {node: pending_read.rows.get(node, pending_read.answer) for node in pending_read.deciding}
+        rows_by_node |= dict.fromkeys(self._pending_replicas_to_repair(pending_read.read), EMPTY)
+        for node, row in rows_by_node.items():
             if missing := newer_cells(row, pending_read.answer):
                 repair = state.next_id()
                 state.send(node, Mutate(repair, pending_read.read.key, missing, "repair"))
@@ -187,7 +189,7 @@ class ReadCoordinator:
                     self._repairs[repair] = id
 
     def _pending_replicas_to_repair(self, read: Read) -> list[NodeId]:
-        """Return the live pending replicas that later reads at this level may use. ONE guarantees nothing: no nodes."""
+        """Return the live pending replicas that later reads at this level may use. Level ONE needs none."""
         placement = self._state.placement
         own_dc = self._state.own_dc
         live = [node for node in placement.of(read.key).pending if self._state.alive(node)]

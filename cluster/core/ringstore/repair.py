@@ -25,7 +25,7 @@ ROWS_MAX = 2_000
 
 
 class RangeComparison(msgspec.Struct):
-    """A repair session for one range. `on_response` holds the responses received so far."""
+    """A repair session for one range. `heard` holds the responses received so far."""
 
     range: int
     peers: tuple[NodeId, ...]
@@ -78,48 +78,50 @@ class Repairs:
                 state.send(peer, LeafHashes(id, *state.placement.span(number), session.hashes))
             state.call_later(RESPONSE_TIMEOUT_US, self._repair_differences, id)
 
-    def on_request(self, sender: NodeId, asked: LeafHashes) -> None:
+    def on_request(self, sender: NodeId, request: LeafHashes) -> None:
         """Compare a peer's leaf hashes with the local ones, and respond with the rows in the leaves that differ."""
         state = self._state
-        number = state.placement.range_with_span(asked.after, asked.end)
-        if number is None or len(asked.hashes) != LEAVES:
+        number = state.placement.range_with_span(request.after, request.end)
+        if number is None or len(request.hashes) != LEAVES:
             return  # the peer has a different view of the ring; a later round will repair this range
-        own = state.rows.leaves(number)
+        local = state.rows.leaves(number)
         leaves: tuple[int, ...] = ()
         rows: dict[str, dict[str, Cell]] = {}
         for leaf in range(LEAVES):
-            if own[leaf] != asked.hashes[leaf] and len(rows) < ROWS_MAX:
+            if local[leaf] != request.hashes[leaf] and len(rows) < ROWS_MAX:
                 leaves += (leaf,)
                 rows |= state.rows.rows_in_leaves(number, (leaf,))
-        state.send(sender, DifferingRows(asked.id, leaves, rows))
+        state.send(sender, DifferingRows(request.id, leaves, rows))
 
-    def on_response(self, sender: NodeId, differs: DifferingRows) -> None:
-        session = self._sessions.get(differs.id)
+    def on_response(self, sender: NodeId, response: DifferingRows) -> None:
+        """Record a peer's differing rows, and repair the range once all peers have responded."""
+        session = self._sessions.get(response.id)
         if session is not None and sender in session.peers:
-            session.heard[sender] = differs
+            session.heard[sender] = response
             if len(session.heard) == len(session.peers):
-                self._repair_differences(differs.id)
+                self._repair_differences(response.id)
 
     def _repair_differences(self, id: int) -> None:
+        """End a session: merge the differing rows, and send each replica the cells that it lacks."""
         session = self._sessions.pop(id, None)
         if session is None:
             return
         state = self._state
-        leaves = tuple(sorted({leaf for differs in session.heard.values() for leaf in differs.leaves}))
-        own = state.rows.rows_in_leaves(session.range, leaves) if session.range < len(state.placement.ranges) else {}
+        leaves = tuple(sorted({leaf for response in session.heard.values() for leaf in response.leaves}))
+        local = state.rows.rows_in_leaves(session.range, leaves) if session.range < len(state.placement.ranges) else {}
         sent = 0
-        for key in sorted({*own, *(key for differs in session.heard.values() for key in differs.rows)}):
-            held = {
-                state.node: own.get(key, {}),
-                **{node: _row_held_by_peer(differs, key, own) for node, differs in session.heard.items()},
+        for key in sorted({*local, *(key for response in session.heard.values() for key in response.rows)}):
+            rows_by_node = {
+                state.node: local.get(key, {}),
+                **{node: _row_held_by_peer(response, key, local) for node, response in session.heard.items()},
             }
-            merged_row = self._maybe_restamp(merge_rows(held.values()))
-            for node, row in held.items():
+            merged_row = self._maybe_restamp(merge_rows(rows_by_node.values()))
+            for node, row in rows_by_node.items():
                 if missing := newer_cells(row, merged_row):
                     state.send(node, Mutate(state.next_id(), key, missing, "repair"))
                     sent += 1
-        silent = [peer for peer in session.peers if peer not in session.heard]
-        state.trace("repair", range=session.range, leaves=len(leaves), rows=sent, silent=silent)
+        unresponsive = [peer for peer in session.peers if peer not in session.heard]
+        state.trace("repair", range=session.range, leaves=len(leaves), rows=sent, silent=unresponsive)
         self._start_next_comparisons()
 
     def _maybe_restamp(self, row: Row) -> Row:
@@ -130,6 +132,6 @@ class Repairs:
         return {column: Cell(stamp, cell.value) for column, cell in row.items()}
 
 
-def _row_held_by_peer(differs: DifferingRows, key: str, own: dict[str, dict[str, Cell]]) -> Row:
+def _row_held_by_peer(response: DifferingRows, key: str, local: dict[str, dict[str, Cell]]) -> Row:
     """Return a peer's version of a row. In a leaf whose hash matched, that is the local version."""
-    return differs.rows.get(key, {}) if leaf_of(key) in differs.leaves else own.get(key, {})
+    return response.rows.get(key, {}) if leaf_of(key) in response.leaves else local.get(key, {})

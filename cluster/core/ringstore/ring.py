@@ -27,7 +27,7 @@ class MemberStatus(IntEnum):
 
 
 class Member(msgspec.Struct, frozen=True, array_like=True):
-    """A node's ring entry. A removed node rejoins with the next `epoch`."""
+    """A node's ring entry. `standing` is its status. A removed node rejoins with the next `epoch`."""
 
     epoch: int
     standing: MemberStatus
@@ -39,27 +39,25 @@ class Member(msgspec.Struct, frozen=True, array_like=True):
 Ring = Mapping[NodeId, Member]
 
 
-def newer_member(one: Member | None, other: Member) -> Member:
+def newer_member(current: Member | None, update: Member) -> Member:
     """Return the newer of two entries for a node. If the newer has no tokens, keep the known location and tokens."""
-    if one is None:
-        return other
-    if (other.epoch, other.standing) <= (one.epoch, one.standing):
-        return one
-    return other if other.tokens else msgspec.structs.replace(one, epoch=other.epoch, standing=other.standing)
+    if current is None:
+        return update
+    if (update.epoch, update.standing) <= (current.epoch, current.standing):
+        return current
+    return update if update.tokens else msgspec.structs.replace(current, epoch=update.epoch, standing=update.standing)
 
 
-def merge_ring(ring: Ring, news: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
-    """Return a copy of `ring` with the entries in `news` merged in."""
-    after = dict(ring)
-    for node, member in news:
-        after[node] = newer_member(after.get(node), member)
-    return after
+def merge_ring(ring: Ring, updates: Iterable[tuple[NodeId, Member]]) -> dict[NodeId, Member]:
+    """Return a copy of `ring` with the entries in `updates` merged in."""
+    merged = dict(ring)
+    for node, member in updates:
+        merged[node] = newer_member(merged.get(node), member)
+    return merged
 
 
 def even_tokens(nodes: Iterable[NodeId], each: int = 1) -> dict[NodeId, tuple[int, ...]]:
     """Assign `each` evenly spaced tokens to every node, round-robin, so that the ring follows the order of `nodes`."""
     names = tuple(nodes)
     step = 2**64 // max(1, len(names) * each)
-    return {
-        node: tuple((number + turn * len(names)) * step for turn in range(each)) for number, node in enumerate(names)
-    }
+    return {node: tuple((number + lap * len(names)) * step for lap in range(each)) for number, node in enumerate(names)}

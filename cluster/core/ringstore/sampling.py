@@ -14,7 +14,7 @@ KEYS_PER_SAMPLE = 100  # sample one key in this many, and at least one
 
 
 class Sampling:
-    """Sends and responds to digest comparisons when the `inconsistency_metric` setting is enabled."""
+    """Sends digest comparisons if the `inconsistency_metric` setting is enabled, and always responds to them."""
 
     def __init__(self, state: NodeState) -> None:
         self._state = state

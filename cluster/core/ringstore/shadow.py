@@ -121,6 +121,6 @@ class ShadowRound:
         self._is_finished = True
         return [Trace("gave_up", {"seeds": list(self._seeds)}), GaveUp(self._seeds)]
 
-    def _start_serving(self, why: str) -> list[Send | Trace | GaveUp]:
+    def _start_serving(self, reason: str) -> list[Send | Trace | GaveUp]:
         self.up = self._is_finished = True
-        return [Trace("up", {"why": why})]
+        return [Trace("up", {"why": reason})]

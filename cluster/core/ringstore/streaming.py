@@ -25,10 +25,12 @@ class RangeTransfer(msgspec.Struct):
     """The progress of streaming one range.
 
     Attributes:
+        span: The token bounds of the range: start (exclusive) and end (inclusive).
         enough: The minimum number of replicas that must finish.
         then: The completion callback.
         after: For each source replica, the last key received.
         done: The replicas that have sent their last page.
+        rows: The number of rows received.
     """
 
     span: tuple[int, int]
@@ -46,15 +48,17 @@ class Streams:
         self._state = state
         self._transfers: dict[int, RangeTransfer] = {}
 
-    def fetch(self, number: int, then: Callable[[], None]) -> None:
-        """Start streaming range `number`, and call `then` once all of its rows are durable."""
+    def fetch(self, number: int, on_complete: Callable[[], None]) -> None:
+        """Start streaming range `number`, and call `on_complete` once all of its rows are durable."""
         state = self._state
         natural = state.placement.replicas(number).natural
         removed = [node for node in natural if state.placement.ring[node].standing is MemberStatus.REMOVING]
         sources = [node for node in natural if node != state.node and node not in removed]
         id = state.next_id()
-        enough = min(len(sources), len(natural) - (len(natural) // 2 + 1) + 1)
-        self._transfers[id] = RangeTransfer(state.placement.span(number), enough, then, dict.fromkeys(sources, ""))
+        min_sources = min(len(sources), len(natural) - (len(natural) // 2 + 1) + 1)
+        self._transfers[id] = RangeTransfer(
+            state.placement.span(number), min_sources, on_complete, dict.fromkeys(sources, "")
+        )
         self._request_pages(id)
 
     def _request_pages(self, id: int) -> None:
@@ -62,34 +66,35 @@ class Streams:
         transfer = self._transfers.get(id)
         if transfer is None:
             return
-        for node, after in transfer.after.items():
+        for node, after_key in transfer.after.items():
             if node not in transfer.done and self._state.alive(node):
-                self._state.send(node, StreamRequest(id, *transfer.span, after))
+                self._state.send(node, StreamRequest(id, *transfer.span, after_key))
         self._state.call_later(RETRY_INTERVAL_US, self._request_pages, id)
         self._finish_if_complete(id, transfer)
 
-    def on_request(self, sender: NodeId, asked: StreamRequest) -> None:
+    def on_request(self, sender: NodeId, request: StreamRequest) -> None:
         """Send the requested page of local rows."""
         state = self._state
-        keys = sorted(key for key in state.rows.keys_in_range(asked.after, asked.end) if key > asked.after_key)
+        keys = sorted(key for key in state.rows.keys_in_range(request.after, request.end) if key > request.after_key)
         page = {key: dict(state.rows.get(key)) for key in keys[:PAGE_ROWS]}
-        state.send(sender, StreamPage(asked.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
+        state.send(sender, StreamPage(request.id, page, keys[PAGE_ROWS - 1] if len(keys) > PAGE_ROWS else ""))
 
-    def on_page(self, sender: NodeId, part: StreamPage) -> None:
-        transfer = self._transfers.get(part.id)
+    def on_page(self, sender: NodeId, page: StreamPage) -> None:
+        """Persist a page of rows, then request the next page or mark its sender as finished."""
+        transfer = self._transfers.get(page.id)
         if transfer is None or sender not in transfer.after or sender in transfer.done:
             return
-        transfer.rows += len(part.rows)
-        self._state.persist(rows=tuple(part.rows.items()))
-        if part.next_key:
-            transfer.after[sender] = part.next_key
-            self._state.send(sender, StreamRequest(part.id, *transfer.span, part.next_key))
+        transfer.rows += len(page.rows)
+        self._state.persist(rows=tuple(page.rows.items()))
+        if page.next_key:
+            transfer.after[sender] = page.next_key
+            self._state.send(sender, StreamRequest(page.id, *transfer.span, page.next_key))
             return
         transfer.done.add(sender)
-        self._finish_if_complete(part.id, transfer)
+        self._finish_if_complete(page.id, transfer)
 
     def _finish_if_complete(self, id: int, transfer: RangeTransfer) -> None:
-        """Finish the transfer if all live replicas, and at least `enough`, have sent their last page."""
+        """Finish the transfer if all live replicas, and at least the minimum number, have sent their last page."""
         waiting = [node for node in transfer.after if node not in transfer.done and self._state.alive(node)]
         if not waiting and len(transfer.done) >= transfer.enough and self._transfers.pop(id, None) is not None:
             self._state.trace("streamed", rows=transfer.rows)

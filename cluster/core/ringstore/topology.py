@@ -36,16 +36,16 @@ SETTLE_US: Micros = 300 * MS
 RING_KEY = "ring"  # the author's own ring entry
 REMOVAL_KEY = "gone"  # "gone/<node>": that node is being removed or has left
 STREAMED_KEY = "got"  # "got/<node>": the author has streamed the ranges that it gains from that removal
-_CHANGING_STANDINGS = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.REMOVING)
+_CHANGING_STATUSES = (MemberStatus.JOINING, MemberStatus.FILLED, MemberStatus.REMOVING)
 
 
 class Topology:
-    """Drives this node's part in ring changes. It calls `forget` when the node wipes its data to rejoin."""
+    """Drives this node's part in ring changes. It calls `on_wipe` when the node wipes its data to rejoin."""
 
-    def __init__(self, state: NodeState, streams: Streams, forget: Callable[[], None]) -> None:
+    def __init__(self, state: NodeState, streams: Streams, on_wipe: Callable[[], None]) -> None:
         self._state = state
         self._streams = streams
-        self._forget = forget
+        self._on_wipe = on_wipe
         # (removed node, epoch) -> the nodes that have streamed the ranges that they gain from the removal
         self._streamed_by: dict[tuple[NodeId, int], set[NodeId]] = {}
         self._removals_seen: set[tuple[NodeId, int]] = set()
@@ -90,11 +90,11 @@ class Topology:
         """
         state = self._state
         ring = state.placement.ring
-        gone = [node for node in sorted(dead) if node in state.dead and ring[node].standing is MemberStatus.NORMAL]
-        if not gone:
+        suspects = [node for node in sorted(dead) if node in state.dead and ring[node].standing is MemberStatus.NORMAL]
+        if not suspects:
             return
         if state.now > due_us + REMOVAL_DELAY_US or any(
-            member.standing in _CHANGING_STANDINGS for member in ring.values()
+            member.standing in _CHANGING_STATUSES for member in ring.values()
         ):
             self._schedule_removal_decision(dead)
             return
@@ -102,19 +102,19 @@ class Topology:
         live = [node for node in members if state.alive(node) and ring[node].standing is MemberStatus.NORMAL]
         majority = 2 * len(live) > len(members) or state.policy.removal_without_majority
         if majority and live[:1] == [state.node]:
-            self.remove(gone[0])
+            self.remove(suspects[0])
             self._schedule_removal_decision(dead)
 
     def remove(self, node: NodeId) -> None:
         """Persist the decision to remove `node`, then announce it."""
         state = self._state
-        gone = msgspec.structs.replace(state.placement.ring[node], standing=MemberStatus.REMOVING)
-        state.trace("removing", of=node, epoch=gone.epoch)
-        state.persist(lambda: self._publish_removal(node, gone), removed=((node, gone.epoch),), ring=((node, gone),))
+        entry = msgspec.structs.replace(state.placement.ring[node], standing=MemberStatus.REMOVING)
+        state.trace("removing", of=node, epoch=entry.epoch)
+        state.persist(lambda: self._publish_removal(node, entry), removed=((node, entry.epoch),), ring=((node, entry),))
 
-    def _publish_removal(self, node: NodeId, gone: Member) -> None:
-        self._state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(gone)))
-        self._state.update_ring(((node, gone),))
+    def _publish_removal(self, node: NodeId, entry: Member) -> None:
+        self._state.effects.append(Publish(f"{REMOVAL_KEY}/{node}", _without_tokens(entry)))
+        self._state.update_ring(((node, entry),))
         self.on_ring_changed()
 
     def on_ring_changed(self) -> None:
@@ -157,10 +157,12 @@ class Topology:
         state = self._state
         ring = state.placement.ring
         streamed = self._streamed_by[node, epoch]
-        active = [one for one, member in ring.items() if member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)]
-        live = [one for one in active if state.alive(one)]
-        pending = [one for number in state.placement.ranges for one in state.placement.replicas(number).pending]
-        gaining = [one for one in pending if one in active]
+        active = [
+            peer for peer, member in ring.items() if member.standing in (MemberStatus.FILLED, MemberStatus.NORMAL)
+        ]
+        live = [peer for peer in active if state.alive(peer)]
+        pending = [peer for number in state.placement.ranges for peer in state.placement.replicas(number).pending]
+        gaining = [peer for peer in pending if peer in active]
         in_progress = ring[node].standing is MemberStatus.REMOVING and ring[node].epoch == epoch
         if in_progress and live[:1] == [state.node] and streamed.issuperset((*live, *gaining)):
             left = msgspec.structs.replace(ring[node], standing=MemberStatus.LEFT)
@@ -188,7 +190,7 @@ class Topology:
         state = self._state
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
         state.trace("wiped", rows=len(state.rows))
-        self._forget()
+        self._on_wipe()
         state.persist(wipe=True)
         state.update_ring(((state.node, joining),))
         state.persist(lambda: self._announce_joining(joining))

@@ -50,6 +50,7 @@ class WriteCoordinator:
         self._pending_writes: dict[int, PendingWrite] = {}
 
     def begin(self, token: int, write: Write) -> None:
+        """Start a client write: send it to the live replicas and store hints for the others, or fail immediately."""
         state = self._state
         replicas = state.placement.of(write.key)
         live = Replicas(replicas.natural, tuple(node for node in replicas.pending if state.alive(node)))
@@ -97,6 +98,7 @@ class WriteCoordinator:
             pending_write.silent.remove(sender)
 
     def _on_timeout(self, id: int) -> None:
+        """Reply "unknown" if the client is still waiting, and store hints for the replicas that did not respond."""
         pending_write = self._pending_writes.pop(id, None)
         if pending_write is None:
             return

@@ -75,11 +75,11 @@ class FakeEnvironment:
     def submit(self, persist: Persist, now_us: Micros) -> None:
         self.done.append(persist)
 
-    def write(self, *, aside: bool) -> int:
+    def write(self, *, use_thread: bool) -> int:
         """Record a write, which completes synchronously as many times as the test specifies."""
-        if aside:
-            self.done.append("aside")
-        if aside or not self.quick_writes:
+        if use_thread:
+            self.done.append("use_thread")
+        if use_thread or not self.quick_writes:
             return 0
         self.quick_writes -= 1
         self.done.append("write")
@@ -122,9 +122,9 @@ class Bench:
             freeze_gap_us=100 * MS,
             lab_clock=self.lab_clock,
             shim=FaultShim("n1", random.Random(1)),
-            complaints=WarningLog(lambda text: None, lambda: 0),
+            warnings=WarningLog(lambda text: None, lambda: 0),
             control=self.around,  # type: ignore[arg-type]
-            broken=self.errors.append,
+            on_internal_error=self.errors.append,
         )
         self.driver.start(self.around, self.around, FaultPlan())  # type: ignore[arg-type]
         self.driver._step()
@@ -199,7 +199,7 @@ async def test_leader_under_load_does_not_wait_for_its_disk(bench: Bench) -> Non
     bench.replica.proposals_waiting = driver_module.PROPOSALS_UNDER_LOAD
     bench.driver.inbox.peer("n2", [TimeoutNow(1)])
     bench.turn(after_us=MS)
-    assert "aside" in bench.around.done
+    assert "use_thread" in bench.around.done
     assert "write" not in bench.around.done
     bench.replica.proposals_waiting -= 1
     bench.turn(after_us=MS)

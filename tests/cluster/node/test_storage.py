@@ -116,7 +116,7 @@ async def test_new_segment_is_created_by_the_thread(disk: Disk, monkeypatch: pyt
 
 async def test_busy_caller_gets_an_asynchronous_completion(disk: Disk) -> None:
     disk.storage.submit(Persist(1, None, None, 1, (Entry(1, 1, b"x"),)), true_us())
-    assert disk.storage.write(aside=True) == 0
+    assert disk.storage.write(use_thread=True) == 0
     assert disk.durable == []
     await disk.until(lambda: disk.durable == [1])
 

@@ -31,7 +31,7 @@ def test_a_tombstone_stays_for_its_grace_and_not_longer() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.put("b", "x")
-    known.delete("a", collect_us=1_000)
+    known.delete("a", purge_at_us=1_000)
     known.purge_tombstones(999)
     assert versions(known) == [("b", 2), ("a", 3)]
     assert known.keys["a"].deleted
@@ -43,7 +43,7 @@ def test_a_tombstone_stays_for_its_grace_and_not_longer() -> None:
 def test_rewriting_a_deleted_key_removes_its_tombstone() -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
-    known.delete("a", collect_us=1_000)
+    known.delete("a", purge_at_us=1_000)
     known.put("a", "y")
     known.purge_tombstones(5_000)
     assert known.keys["a"].value == "y"
@@ -52,10 +52,10 @@ def test_rewriting_a_deleted_key_removes_its_tombstone() -> None:
 
 def test_deleting_a_missing_or_deleted_key_changes_nothing() -> None:
     known = EndpointState("n1", 1)
-    known.delete("a", collect_us=1)
+    known.delete("a", purge_at_us=1)
     known.put("a", "x")
-    known.delete("a", collect_us=1_000)
-    known.delete("a", collect_us=9_000)
+    known.delete("a", purge_at_us=1_000)
+    known.delete("a", purge_at_us=9_000)
     assert (known.max_version, known.tombstones) == (2, {"a": 1_000})
 
 
@@ -71,7 +71,7 @@ def test_start_version_for_a_receiver(receiver: Digest, start: int) -> None:
     known = EndpointState("n1", 1)
     known.put("a", "x")
     known.put("b", "x")
-    known.delete("a", collect_us=0)
+    known.delete("a", purge_at_us=0)
     known.purge_tombstones(0)
     known.put("c", "x")
     assert known.start_version_for(receiver) == start
@@ -131,7 +131,7 @@ def test_cached_digest_and_heartbeat_delta_follow_every_change() -> None:
     known.advance_heartbeat(5)
     assert known.digest() == Digest("n1", 1, 5, 1, 0)
     assert known.heartbeat_delta() == Delta("n1", 1, 5, 0, (), 1, 1, False)
-    known.delete("a", collect_us=0)
+    known.delete("a", purge_at_us=0)
     known.purge_tombstones(0)
     assert known.digest() == Digest("n1", 1, 5, 2, 2)
     assert known.heartbeat_delta().max_version == 2

@@ -321,7 +321,7 @@ class StoreMachine(RuleBasedStateMachine):
     @invariant()
     def memory_is_accounted_for(self) -> None:
         held = [*self.store.base(), *self.store.history.changes]
-        assert self.store._weight == estimate_size(held)
+        assert self.store._size_chars == estimate_size(held)
         assert len(self.store.history.changes) == len(self.store.history.replaced)
 
 

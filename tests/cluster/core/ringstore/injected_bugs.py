@@ -76,7 +76,7 @@ def comes_back_with_its_rows(patch: pytest.MonkeyPatch) -> None:
 
     def come_back(self: Topology, left: Member) -> None:
         joining = msgspec.structs.replace(left, epoch=left.epoch + 1, standing=MemberStatus.JOINING)
-        self._forget()
+        self._on_wipe()
         self._state.update_ring(((self._state.node, joining),))
         self._state.persist(lambda: self._announce_joining(joining))
 
