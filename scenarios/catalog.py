@@ -1,5 +1,7 @@
 """Discovers and loads incidents: each is a directory with an `incident.toml` and a row in the report (`seed_rows`).
 
+The report is `seed.toml`, the original description of all incidents.
+
 Invariants:
 - `play` and `oracle` are imported by directory name; this module names no incident.
 - An invalid spec disables only its own incident.
@@ -48,13 +50,26 @@ class Oracle(Protocol):
 
 
 class Incident(msgspec.Struct, frozen=True):
+    """A loaded incident.
+
+    Attributes:
+        card: The incident spec.
+        play: The module with the workload and the metamorphic cases.
+        oracle: The module that finds violations in the records.
+    """
+
     card: IncidentSpec
     play: Play
     oracle: Oracle
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """One row of the incident list. `card` is None if the incident is unimplemented, or invalid as `wrong` explains."""
+    """One row of the incident list.
+
+    Attributes:
+        card: The incident spec; None if the incident is unimplemented or its spec is invalid.
+        wrong: The validation error of an invalid spec.
+    """
 
     row: ReportRow
     card: IncidentSpec | None
@@ -66,44 +81,51 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class SpecScan(msgspec.Struct, frozen=True):
-    """The result of reading specs: the valid ones, and a one-line error per directory (`wrong`) for the others."""
+    """The result of reading specs.
+
+    Attributes:
+        cards: The valid specs.
+        wrong: A one-line error for each invalid spec, by directory name.
+    """
 
     cards: tuple[IncidentSpec, ...]
     wrong: dict[str, str]
 
 
-def entries(known: SpecScan | None = None) -> list[Entry]:
+def entries(scan: SpecScan | None = None) -> list[Entry]:
     """Return every incident in the report's order, whether implemented or not."""
-    known = known or read_all()
-    return [_entry(row, known) for row in rows()]
+    scan = scan or read_all()
+    return [_entry(row, scan) for row in rows()]
 
 
-def _entry(row: ReportRow, known: SpecScan) -> Entry:
+def _entry(row: ReportRow, scan: SpecScan) -> Entry:
     return Entry(
-        row, next((card for card in known.cards if card.slug == row.slug), None), known.wrong.get(_folder(row.slug), "")
+        row, next((spec for spec in scan.cards if spec.slug == row.slug), None), scan.wrong.get(_folder(row.slug), "")
     )
 
 
-def errors_of_unlisted(known: SpecScan) -> list[str]:
+def errors_of_unlisted(scan: SpecScan) -> list[str]:
     """Return the errors of invalid specs whose directory matches no row of the report."""
     reported = {_folder(row.slug) for row in rows()}
-    return [why for folder, why in known.wrong.items() if folder not in reported]
+    return [error for folder, error in scan.wrong.items() if folder not in reported]
 
 
 def entry(slug: str) -> Entry:
     """Return one incident's entry. Raise `UsageError` for an unknown slug."""
-    known = {row.slug: row for row in rows()}
-    if slug not in known:
-        raise UsageError(f"unknown incident {slug!r}{did_you_mean(slug, known)} (faultline incidents lists them)")
-    return _entry(known[slug], _read_files(file for file in _files() if file.parent.name == _folder(slug)))
+    rows_by_slug = {row.slug: row for row in rows()}
+    if slug not in rows_by_slug:
+        raise UsageError(
+            f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (faultline incidents lists them)"
+        )
+    return _entry(rows_by_slug[slug], _read_files(file for file in _files() if file.parent.name == _folder(slug)))
 
 
 def load_specs() -> list[IncidentSpec]:
     """Return all specs, ordered by incident number. Raise `UsageError` if any is invalid."""
-    known = read_all()
-    for why in known.wrong.values():
-        raise UsageError(why)
-    return list(known.cards)
+    scan = read_all()
+    for error in scan.wrong.values():
+        raise UsageError(error)
+    return list(scan.cards)
 
 
 def read_all() -> SpecScan:
@@ -112,15 +134,15 @@ def read_all() -> SpecScan:
 
 
 def _read_files(files: Iterable[Path]) -> SpecScan:
-    found: list[IncidentSpec] = []
-    wrong: dict[str, str] = {}
+    specs: list[IncidentSpec] = []
+    errors: dict[str, str] = {}
     for file in files:
         try:
-            found.append(_read(file))
+            specs.append(_read(file))
         except UsageError as error:
             first, *more = str(error).splitlines()
-            wrong[file.parent.name] = first + (f" (and {len(more)} more)" if more else "")
-    return SpecScan(tuple(sorted(found, key=lambda card: card.scenario.n)), wrong)
+            errors[file.parent.name] = first + (f" (and {len(more)} more)" if more else "")
+    return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.n)), errors)
 
 
 def _read(file: Path) -> IncidentSpec:
@@ -129,12 +151,12 @@ def _read(file: Path) -> IncidentSpec:
         text = decode_text(data)
     except TextDecodeError as error:
         raise UsageError(f"{_display_path(file)}:{error.line}: {error.reason}") from None
-    card = _parse_cached(text, _display_path(file))
-    if _folder(card.slug) != file.parent.name:
+    spec = _parse_cached(text, _display_path(file))
+    if _folder(spec.slug) != file.parent.name:
         raise UsageError(
-            f"{_display_path(file)}: scenario.slug: {card.slug!r} does not match the directory name {file.parent.name}"
+            f"{_display_path(file)}: scenario.slug: {spec.slug!r} does not match the directory name {file.parent.name}"
         )
-    return card
+    return spec
 
 
 @lru_cache(_SPEC_CACHE_SIZE)
@@ -144,17 +166,17 @@ def _parse_cached(text: str, file: str) -> IncidentSpec:
 
 def load(slug: str) -> Incident:
     """Load an incident's spec, workload and oracle. Raise `UsageError` if it is unknown or any part is invalid."""
-    found = entry(slug)
-    if found.wrong:
-        raise UsageError(found.wrong)
-    if (card := found.card) is None:
+    listed = entry(slug)
+    if listed.wrong:
+        raise UsageError(listed.wrong)
+    if (spec := listed.card) is None:
         raise UsageError(f"{slug} is not implemented yet (faultline show {slug} prints its report)")
     module = _module(slug)
     play = cast(Play, _import_part(f"{module}.play", ("METAMORPHIC", "workload")))
     oracle = cast(Oracle, _import_part(f"{module}.oracle", ("judge",)))
     for case in play.METAMORPHIC:
-        resolve_settings(card, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
-    return Incident(card, play, oracle)
+        resolve_settings(spec, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
+    return Incident(spec, play, oracle)
 
 
 def _import_part(name: str, required: tuple[str, ...]) -> ModuleType:

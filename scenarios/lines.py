@@ -61,9 +61,9 @@ def write_atomically(path: Path, content: bytes) -> None:
 _lost_record_callbacks: list[Callable[[str], object]] = []
 
 
-def on_lost_record(hear: Callable[[str], object]) -> None:
+def on_lost_record(callback: Callable[[str], object]) -> None:
     """Register a callback that receives an error message whenever this process fails to write a record."""
-    _lost_record_callbacks.append(hear)
+    _lost_record_callbacks.append(callback)
 
 
 class LineFile:
@@ -98,8 +98,8 @@ class LineFile:
         os.close(self._descriptor)
 
 
-def _report_lost_record(why: str) -> EnvironmentFailed:
+def _report_lost_record(message: str) -> EnvironmentFailed:
     """Notify the `on_lost_record` callbacks and return the exception to raise."""
     for callback in _lost_record_callbacks:
-        callback(why)
-    return EnvironmentFailed(why)
+        callback(message)
+    return EnvironmentFailed(message)

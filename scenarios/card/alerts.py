@@ -117,7 +117,11 @@ def _parse_term(text: str) -> Term:
     assert match is not None, text
     groups = match.groupdict()
     by = groups.get("by") or ""
-    others = tuple(ConditionedSource(read_source(one)) for one in (groups.get("other") or "").split(",") if one)
+    others = tuple(
+        ConditionedSource(read_source(source_text))
+        for source_text in (groups.get("other") or "").split(",")
+        if source_text
+    )
     return Term(
         text.partition(" ")[0],
         _source_with_conditions(groups["of"]),
@@ -133,7 +137,7 @@ def _source_with_conditions(text: str) -> ConditionedSource:
     found = [_CONDITION.match(condition) for condition in conditions.split(" and ") if condition]
     return ConditionedSource(
         read_source(source),
-        tuple(Condition(one[1], f"{'==' if one[2] == '=' else one[2]} {one[3]}") for one in found if one),
+        tuple(Condition(match[1], f"{'==' if match[2] == '=' else match[2]} {match[3]}") for match in found if match),
     )
 
 
@@ -165,9 +169,9 @@ def _term_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[st
         yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_MEASURE_PATTERNS)})"
         return
     source, _, conditions = match["of"].partition(" where ")
-    for one in (source, *(match.groupdict().get("other") or "").split(",")):
-        if one:
-            yield from source_errors(key, one, processes)
+    for source_text in (source, *(match.groupdict().get("other") or "").split(",")):
+        if source_text:
+            yield from source_errors(key, source_text, processes)
     for condition in conditions.split(" and ") if conditions else ():
         if not _CONDITION.match(condition):
             yield f"{key}: expected a condition such as 'left > 0', not {condition!r}"

@@ -63,10 +63,10 @@ def _tables(parent: object, key: str) -> list[dict[str, Any]]:
 
 
 def _tables_with_aliases(document: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any], dict[str, str]]]:
-    toggles = document.get("toggle")
-    for index, toggle in enumerate(toggles if isinstance(toggles, list) else ()):
-        if isinstance(toggle, dict):
-            yield f"toggle[{index}]", toggle, _TOGGLE_ALIASES
+    settings = document.get("toggle")
+    for index, setting in enumerate(settings if isinstance(settings, list) else ()):
+        if isinstance(setting, dict):
+            yield f"toggle[{index}]", setting, _TOGGLE_ALIASES
     drill = document.get("drill")
     if isinstance(drill, dict) and isinstance(drill.get("served"), dict):
         yield "drill.served", drill["served"], _SERVED_ALIASES

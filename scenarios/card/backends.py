@@ -65,25 +65,25 @@ def replicas(name: str, backend: Backend | None) -> tuple[str, ...]:
     return server_names(name, backend)[1:] if backend is not None and backend.replicate else ()
 
 
-def needed_backends(backends: Mapping[str, Backend], toggles: Mapping[str, str]) -> dict[str, Backend]:
+def needed_backends(backends: Mapping[str, Backend], values: Mapping[str, str]) -> dict[str, Backend]:
     """Return the backends that a run with these settings needs."""
-    settings = {f"{name}={value}" for name, value in toggles.items()}
+    settings = {f"{name}={value}" for name, value in values.items()}
     return {name: backend for name, backend in backends.items() if backend.when in {"", *settings}}
 
 
-def options(backend: Backend, toggles: Mapping[str, str]) -> dict[str, Any]:
+def options(backend: Backend, settings: Mapping[str, str]) -> dict[str, Any]:
     """Return the configuration of a backend's servers, with settings substituted."""
     parts: dict[str, Mapping[str, str | int | float]] = {"policy": backend.policy, "timers_ms": backend.timers_ms}
     filled = {
-        part: {name: _with_toggle_value(value, toggles) for name, value in values.items()}
+        part: {name: _substitute_setting(value, settings) for name, value in values.items()}
         for part, values in parts.items()
     }
     return {**filled, "replicate": backend.replicate, "count": backend.count}
 
 
-def _with_toggle_value(value: str | float, toggles: Mapping[str, str]) -> str:
+def _substitute_setting(value: str | float, settings: Mapping[str, str]) -> str:
     text = str(value)
-    return toggles[text[1:]] if text.startswith("$") else text
+    return settings[text[1:]] if text.startswith("$") else text
 
 
 def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
@@ -94,11 +94,11 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
 
 
 def backend_errors(
-    backends: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]], taken: set[str]
+    backends: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]], taken: set[str]
 ) -> Iterator[str]:
-    """Yield validation errors. `toggles` maps settings to values; server names are added to the used names `taken`."""
-    settings = {f"{name}={value}" for name, values in toggles.items() for value in values}
-    above: dict[str, Backend] = {}
+    """Yield the validation errors of the backends, and add their server names to the used names `taken`."""
+    settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
+    earlier: dict[str, Backend] = {}
     for name, backend in backends.items():
         if not NAME.match(name):
             yield (
@@ -113,14 +113,14 @@ def backend_errors(
             for setting in named:
                 if setting not in settings:
                     yield unknown_setting_error(f"backend.{name}.{field}", setting, settings)
-        if errors := [*_option_errors(f"backend.{name}", backend, toggles)]:
+        if errors := [*_option_errors(f"backend.{name}", backend, allowed_values)]:
             yield from errors
         else:
-            yield from _registry_errors(f"backend.{name}", backend, above, toggles)
-        above[name] = backend
+            yield from _registry_errors(f"backend.{name}", backend, earlier, allowed_values)
+        earlier[name] = backend
 
 
-def _option_errors(key: str, backend: Backend, toggles: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
     if backend.replicate and (backend.kind != "redis" or backend.count < 2):
         yield f"{key}.replicate: requires kind 'redis' and a count of 2 or more"
     if backend.restarts_ms and (backend.kind != "ringstore" or min(backend.restarts_ms) <= 0):
@@ -130,13 +130,16 @@ def _option_errors(key: str, backend: Backend, toggles: Mapping[str, tuple[str, 
         if values and backend.kind not in GROUPS:
             yield f"{key}.{part}: requires kind {' or '.join(map(repr, GROUPS))}"
         unknown = [
-            name for name, value in values.items() if str(value).startswith("$") and str(value)[1:] not in toggles
+            name
+            for name, value in values.items()
+            if str(value).startswith("$") and str(value)[1:] not in allowed_values
         ]
         for field in unknown:
-            yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{did_you_mean(values[field][1:], toggles)}"
+            suggestion = did_you_mean(values[field][1:], allowed_values)
+            yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{suggestion}"
         if unknown or backend.kind not in GROUPS:
             return
-    for settings in _every_value(toggles):
+    for settings in _every_value(allowed_values):
         try:
             GROUPS[backend.kind](options(backend, settings), 1.0)
         except UsageError as error:
@@ -145,20 +148,20 @@ def _option_errors(key: str, backend: Backend, toggles: Mapping[str, tuple[str, 
 
 
 def _registry_errors(
-    key: str, backend: Backend, above: Mapping[str, Backend], toggles: Mapping[str, tuple[str, ...]]
+    key: str, backend: Backend, earlier: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]]
 ) -> Iterator[str]:
-    etcds = {name: other for name, other in above.items() if other.kind == "etcd"}
+    etcds = {name: other for name, other in earlier.items() if other.kind == "etcd"}
     if backend.registry and (backend.kind != "ringstore" or backend.registry not in etcds):
         yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
         return
-    for settings in _every_value(toggles):
+    for settings in _every_value(allowed_values):
         uses_registry = options(backend, settings)["policy"].get("seeds") == "registry"
         if uses_registry and backend.registry not in needed_backends(etcds, settings):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return
 
 
-def _every_value(toggles: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
+def _every_value(allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
     """Yield combinations of settings that together use each value of each setting at least once."""
-    for i in range(max(map(len, toggles.values()), default=0)):
-        yield {name: values[i % len(values)] for name, values in toggles.items()}
+    for i in range(max(map(len, allowed_values.values()), default=0)):
+        yield {name: values[i % len(values)] for name, values in allowed_values.items()}

@@ -88,20 +88,20 @@ def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[
         yield f"demo.wrong: expected 1 to {ANSWERS_MAX - 1} answers, not {len(demo.wrong)}"
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
-    for i, sentence in enumerate(demo.say):
-        if _RECORDS.match(sentence.on):
-            yield from source_errors(f"demo.say[{i}].on", sentence.on, processes)
-        elif not (sentence.on in TRIGGERS or TEST.match(counter_comparison(sentence.on))):
-            suggestion = did_you_mean(sentence.on, [*map(standard_value, TRIGGERS)])
-            yield f"demo.say[{i}].on: unknown trigger {sentence.on!r}{suggestion}"
-        for name in _FIELD.findall(sentence.says):
+    for i, caption in enumerate(demo.say):
+        if _RECORDS.match(caption.on):
+            yield from source_errors(f"demo.say[{i}].on", caption.on, processes)
+        elif not (caption.on in TRIGGERS or TEST.match(counter_comparison(caption.on))):
+            suggestion = did_you_mean(caption.on, [*map(standard_value, TRIGGERS)])
+            yield f"demo.say[{i}].on: unknown trigger {caption.on!r}{suggestion}"
+        for name in _FIELD.findall(caption.says):
             if name not in FIELDS:
                 yield f"demo.say[{i}].says: expected {' or '.join(f'{{{field}}}' for field in FIELDS)}, not {{{name}}}"
 
 
-def counter_comparison(moment: str) -> str:
+def counter_comparison(trigger: str) -> str:
     """Return the comparison of a counter trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
-    return moment.removeprefix(_COUNTER) if moment.startswith(_COUNTER) else ""
+    return trigger.removeprefix(_COUNTER) if trigger.startswith(_COUNTER) else ""
 
 
 def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:
@@ -109,11 +109,11 @@ def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:
         yield "demo.counter: expected exactly one of `column` and `counter`"
         return
     part = "column" if number.column else "counter"
-    wanted = number.column or number.counter
-    among = view.column if number.column else view.counter
-    found = next((one for one in among if one.title == wanted), None)
+    title = number.column or number.counter
+    candidates = view.column if number.column else view.counter
+    found = next((candidate for candidate in candidates if candidate.title == title), None)
     if found is None:
-        titles = [one.title for one in among]
-        yield f"demo.counter.{part}: {wanted!r} is not the title of a {part} in [view]{did_you_mean(wanted, titles)}"
+        titles = [candidate.title for candidate in candidates]
+        yield f"demo.counter.{part}: {title!r} is not the title of a {part} in [view]{did_you_mean(title, titles)}"
     elif number.column and number.show == "bad" and not (found.bad or found.same_as):
-        yield f"demo.counter.column: cannot count bad rows: column {wanted!r} has no `bad` or `same_as` test"
+        yield f"demo.counter.column: cannot count bad rows: column {title!r} has no `bad` or `same_as` test"

@@ -141,7 +141,9 @@ def failpoints_of(faults: Iterable[Fault]) -> tuple[str, ...]:
 def split_by_target(faults: Iterable[Fault], numbered: Mapping[str, tuple[str, ...]]) -> tuple[Fault, ...]:
     """Expand each `in_turn` fault of a validated spec into one fault per process."""
     return tuple(
-        one for fault in faults for one in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
+        expanded
+        for fault in faults
+        for expanded in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
     )
 
 
@@ -156,9 +158,9 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     yield from _trigger_errors(key, fault, known)
     yield from _field_errors(key, fault)
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
-        length = getattr(fault, name)
-        if length is not None:
-            yield from duration_errors(f"{key}.{name}", length, known.toggles)
+        duration = getattr(fault, name)
+        if duration is not None:
+            yield from duration_errors(f"{key}.{name}", duration, known.toggles)
     if fault.do == "skew" and fault.target not in known.processes:
         yield f"{key}.target: skew requires a [[proc]] of this spec, not {fault.target!r}"
     elif fault.in_turn:
@@ -178,17 +180,17 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 
 
 def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
-    on = find_trigger(fault.on)
+    trigger = find_trigger(fault.on)
     if bool(fault.on) == (fault.at_ms is not None):
         yield f"{key}: expected exactly one of `on` and `at_ms`"
-    elif fault.on and (on is None or on.process not in known.processes):
+    elif fault.on and (trigger is None or trigger.process not in known.processes):
         yield (
-            f"{key}.on: expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS' with a process of this spec, "
+            f"{key}.on: expected 'failpoint:NAME@PROCESS' or 'trace:EVENT@PROCESS' naming a process in this spec, "
             f"not {fault.on!r}"
         )
-    at_failpoint = on is not None and on.kind == "failpoint"
-    if on is not None and at_failpoint and fault.do in FAILPOINT_VERBS and on.process != fault.target:
-        yield f"{key}.target: expected {on.process!r}, the process that contains the failpoint"
+    at_failpoint = trigger is not None and trigger.kind == "failpoint"
+    if trigger is not None and at_failpoint and fault.do in FAILPOINT_VERBS and trigger.process != fault.target:
+        yield f"{key}.target: expected {trigger.process!r}, the process that contains the failpoint"
     if at_failpoint and fault.do not in FAILPOINT_VERBS:
         yield (
             f"{key}.on: {standard_value(fault.do)} cannot run at a failpoint; "
@@ -204,9 +206,9 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         yield f"{key}.hold: expected true, or a number below nth ({fault.nth})"
     if not at_failpoint and fault.where and fault.do not in RESPONSE_VERBS:
         yield f"{key}.where: requires a failpoint trigger, drop_response or hold_response"
-    for name, floor in (("nth", fault.nth), ("hits", fault.hits)):
-        if floor < 1:
-            yield f"{key}.{name}: expected 1 or more, not {floor}"
+    for name, number in (("nth", fault.nth), ("hits", fault.hits)):
+        if number < 1:
+            yield f"{key}.{name}: expected 1 or more, not {number}"
 
 
 def _field_errors(key: str, fault: Fault) -> Iterator[str]:

@@ -55,9 +55,9 @@ def read_sides(target: str) -> Sides | None:
     """Parse a link target, or return None if it is invalid."""
     one_way = ">" in target
     groups = tuple(tuple(part.split()) for part in target.split(">" if one_way else "|"))
-    good = len(groups) == 2 if one_way else len(groups) >= 2
+    valid = len(groups) == 2 if one_way else len(groups) >= 2
     names = [name for group in groups for name in group]
-    if not good or not all(groups) or not all(map(_WORD.match, names)) or len(set(names)) < len(names):
+    if not valid or not all(groups) or not all(map(_WORD.match, names)) or len(set(names)) < len(names):
         return None
     return Sides(groups, one_way)
 
@@ -101,6 +101,7 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
     """The combined faults of one directed link.
 
     Attributes:
+        answers: The faults that drop or hold responses.
         refused: New connections are rejected.
         resets: How many times the link's connections have been reset so far.
     """
@@ -184,7 +185,7 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
 
 def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
-    """Return one proxy per link and destination server, so that each fails separately. None leads to its source."""
+    """Return one proxy per link and destination server, except from a server to itself, so each fails separately."""
     ends = ((link, end) for link in links for end in _ends(link.dst, groups) if end[2] != link.src)
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
@@ -205,6 +206,7 @@ def backend_of(word: str, groups: Mapping[str, tuple[str, ...]]) -> str:
 
 
 def _ends(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, int, str]]:
+    """Return (backend, server index, name) for each destination that `word` stands for; a process has no backend."""
     backend = backend_of(word, groups)
     if not backend:
         return [("", 0, word)]
@@ -215,7 +217,7 @@ def breakable_pairs(
     links: Iterable[Link], groups: Mapping[str, tuple[str, ...]], peers: Iterable[str]
 ) -> Iterator[Pair]:
     """Yield every directed pair whose link supports faults."""
-    for one in plan_proxies(links, groups):
-        yield from one.pairs
+    for proxy in plan_proxies(links, groups):
+        yield from proxy.pairs
     for group in peers:
         yield from ((a, b) for a in groups[group] for b in groups[group] if a != b)

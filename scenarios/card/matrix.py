@@ -38,13 +38,13 @@ class Matrix(Part, frozen=True):
     star: str = ""
 
 
-def matrix_errors(matrix: Matrix, toggles: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
-    """Yield validation errors. `toggles` maps each setting to its values."""
-    if not {matrix.rows, matrix.columns} <= toggles.keys() or matrix.rows == matrix.columns:
+def matrix_errors(matrix: Matrix, allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[str]:
+    """Yield validation errors. `allowed_values` maps each setting to its values."""
+    if not {matrix.rows, matrix.columns} <= allowed_values.keys() or matrix.rows == matrix.columns:
         yield f"matrix: expected two different settings of this spec, not {matrix.rows!r} and {matrix.columns!r}"
         return
     named = [(matrix.rows, row) for row in matrix.starred]
     named += [(matrix.columns, column) for columns in matrix.starred.values() for column in columns]
-    for toggle, value in named:
-        if value not in toggles[toggle]:
-            yield f"matrix.starred: {value!r} is not a value of {toggle}{did_you_mean(value, toggles[toggle])}"
+    for setting, value in named:
+        if value not in allowed_values[setting]:
+            yield f"matrix.starred: {value!r} is not a value of {setting}{did_you_mean(value, allowed_values[setting])}"

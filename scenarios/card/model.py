@@ -139,7 +139,12 @@ class Observable(Part, frozen=True):
 
 
 class Served(Part, frozen=True, rename={"measure": "is"}):
-    """A metric expression (as in alerts) for the service's useful work, and its value in the fixed variant."""
+    """The `[drill.served]` table, which measures the useful work of the service.
+
+    Attributes:
+        measure: A metric expression, as in alerts.
+        cured: Its value in the fixed variant.
+    """
 
     measure: str
     cured: float
@@ -193,7 +198,14 @@ class Drill(Part, frozen=True, kw_only=True):
 
 
 class IncidentSpec(Part, frozen=True, kw_only=True):
-    """A complete incident spec."""
+    """A complete incident spec. Each field is the TOML table or array of the same name.
+
+    Attributes:
+        seed: The original report of the incident, not a random seed.
+        toggle: The settings.
+        window: The period in which a fault causes violations.
+        erratum: Corrections to the original report.
+    """
 
     scenario: ScenarioInfo
     seed: SeedRow
@@ -218,12 +230,12 @@ class IncidentSpec(Part, frozen=True, kw_only=True):
 
     def variant_settings(self, variant: str) -> dict[str, str]:
         """Return the value of each setting in a variant, "broken" or "canonical"."""
-        return {toggle.name: getattr(toggle, variant) for toggle in self.toggle}
+        return {setting.name: getattr(setting, variant) for setting in self.toggle}
 
     @property
     def settings(self) -> frozenset[str]:
         """Every valid `SETTING=VALUE`."""
-        return frozenset(f"{toggle.name}={value}" for toggle in self.toggle for value in toggle.values)
+        return frozenset(f"{setting.name}={value}" for setting in self.toggle for value in setting.values)
 
 
 # ---- parsing and validation
@@ -239,16 +251,16 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
         raise _spec_error(errors, text, file)
     renamed = apply_aliases(document)
     try:
-        card = msgspec.convert(document, IncidentSpec)
+        spec = msgspec.convert(document, IncidentSpec)
     except msgspec.ValidationError as error:
         raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
     # The counts come first: every other check builds a name for each process and server.
-    count_errors = [*process_count_errors(card.proc), *server_count_errors(card.backend)]
-    if errors := count_errors or list(islice(_errors(card), _ERRORS_SHOWN_MAX)):
+    count_errors = [*process_count_errors(spec.proc), *server_count_errors(spec.backend)]
+    if errors := count_errors or list(islice(_errors(spec), _ERRORS_SHOWN_MAX)):
         raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
-    card = msgspec.structs.replace(card, drill=card.drill.completed())
+    spec = msgspec.structs.replace(spec, drill=spec.drill.completed())
     return msgspec.structs.replace(
-        card, proc=numbered_processes(card.proc), fault=split_by_target(card.fault, _numbered(card))
+        spec, proc=numbered_processes(spec.proc), fault=split_by_target(spec.fault, _numbered(spec))
     )
 
 
@@ -273,76 +285,77 @@ def _error_with_key_first(error: str) -> str:
     key = at.removesuffix("`").removeprefix(".")
     value = _NOT_ONE_OF.match(what)
     known = [*map(standard_value, allowed_values(IncidentSpec, key))] if value is not None else []
-    offer = (
+    suggestion = (
         f": expected one of {', '.join(known)}{did_you_mean(value[1].lower(), known)}"
         if value is not None and known
         else ""
     )
-    return f"{key or 'the file'}: {what[0].lower()}{what[1:]}{offer}"
+    return f"{key or 'the file'}: {what[0].lower()}{what[1:]}{suggestion}"
 
 
-def _time_errors(head: ScenarioInfo) -> Iterator[str]:
-    if not 0 < head.duration_s <= 600:
-        yield f"scenario.duration_s: expected more than 0 and at most 600, not {head.duration_s:g}"
-    if not all(0 <= usual_s <= head.duration_s for usual_s in head.usual_s):
-        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {list(head.usual_s)}"
-    if not 0.1 <= head.exact_scale <= 100:
-        yield f"scenario.exact_scale: expected 0.1 to 100, not {head.exact_scale:g}"
-    if not 0 <= head.core_share <= 1:
-        yield f"scenario.core_share: expected 0 to 1, not {head.core_share:g}"
+def _time_errors(info: ScenarioInfo) -> Iterator[str]:
+    if not 0 < info.duration_s <= 600:
+        yield f"scenario.duration_s: expected more than 0 and at most 600, not {info.duration_s:g}"
+    if not all(0 <= usual_s <= info.duration_s for usual_s in info.usual_s):
+        yield f"scenario.usual_s: expected [broken, fixed] run times between 0 and duration_s, not {list(info.usual_s)}"
+    if not 0.1 <= info.exact_scale <= 100:
+        yield f"scenario.exact_scale: expected 0.1 to 100, not {info.exact_scale:g}"
+    if not 0 <= info.core_share <= 1:
+        yield f"scenario.core_share: expected 0 to 1, not {info.core_share:g}"
 
 
-def _errors(card: IncidentSpec) -> Iterator[str]:
-    if not _SLUG.match(card.slug):
-        yield f"scenario.slug: invalid slug {card.slug!r}; expected words of a-z and 0-9 joined by '-'"
-    yield from _time_errors(card.scenario)
-    if card.verdict.at_least < 1 or card.verdict.max_violations < 0:
+def _errors(spec: IncidentSpec) -> Iterator[str]:
+    """Yield the validation errors that the types alone cannot catch, each starting with its key."""
+    if not _SLUG.match(spec.slug):
+        yield f"scenario.slug: invalid slug {spec.slug!r}; expected words of a-z and 0-9 joined by '-'"
+    yield from _time_errors(spec.scenario)
+    if spec.verdict.at_least < 1 or spec.verdict.max_violations < 0:
         yield "verdict: at_least must be 1 or more, and max_violations must be 0 or more"
-    yield from _duplicate_errors("toggle", (toggle.name for toggle in card.toggle))
-    for i, toggle in enumerate(card.toggle):
-        yield from _toggle_errors(f"toggle[{i}]", toggle, card.seed)
-    yield from _setting_errors(card)
-    hot = {toggle.name for toggle in card.toggle if toggle.hot}
+    yield from _duplicate_errors("toggle", (setting.name for setting in spec.toggle))
+    for i, setting in enumerate(spec.toggle):
+        yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.seed)
+    yield from _setting_errors(spec)
+    hot = {setting.name for setting in spec.toggle if setting.hot}
     yield from proc_errors(
-        card.proc, {toggle.name: toggle.values for toggle in card.toggle}, hot, proxies=bool(card.link)
+        spec.proc, {setting.name: setting.values for setting in spec.toggle}, hot, proxies=bool(spec.link)
     )
-    processes = [proc.name for proc in numbered_processes(card.proc)]
-    for i, link in enumerate(card.link):
-        yield from _link_errors(f"link[{i}]", link, card, processes)
-    yield from _duplicate_errors("link", (f"{link.src} > {link.dst}" for link in card.link))
-    servers = tuple(server for name, backend in card.backend.items() for server in server_names(name, backend))
-    yield from view_errors(card.view, card.window, (*processes, *servers))
-    yield from diagnosis_errors(card.drill.diagnosis, card.drill.right, card.drill.wrong)
-    yield from _duplicate_errors("drill.alert", (alert.name for alert in card.drill.alert))
-    for i, alert in enumerate(card.drill.alert):
+    processes = [proc.name for proc in numbered_processes(spec.proc)]
+    for i, link in enumerate(spec.link):
+        yield from _link_errors(f"link[{i}]", link, spec, processes)
+    yield from _duplicate_errors("link", (f"{link.src} > {link.dst}" for link in spec.link))
+    servers = tuple(server for name, backend in spec.backend.items() for server in server_names(name, backend))
+    yield from view_errors(spec.view, spec.window, (*processes, *servers))
+    yield from diagnosis_errors(spec.drill.diagnosis, spec.drill.right, spec.drill.wrong)
+    yield from _duplicate_errors("drill.alert", (alert.name for alert in spec.drill.alert))
+    for i, alert in enumerate(spec.drill.alert):
         yield from alert_errors(f"drill.alert[{i}]", alert, (*processes, *servers))
-    if card.drill.served is not None:
-        yield from measure_errors("drill.served.is", card.drill.served.measure, (*processes, *servers))
-        if card.drill.served.cured <= 0:
-            yield f"drill.served.cured: expected more than 0, not {card.drill.served.cured:g}"
-    if card.demo is not None:
-        yield from demo_errors(card.demo, card.view, (*processes, *servers))
-    known = _known_names(card)
-    for i, fault in enumerate(card.fault):
+    if spec.drill.served is not None:
+        yield from measure_errors("drill.served.is", spec.drill.served.measure, (*processes, *servers))
+        if spec.drill.served.cured <= 0:
+            yield f"drill.served.cured: expected more than 0, not {spec.drill.served.cured:g}"
+    if spec.demo is not None:
+        yield from demo_errors(spec.demo, spec.view, (*processes, *servers))
+    known = _known_names(spec)
+    for i, fault in enumerate(spec.fault):
         yield from fault_errors(f"fault[{i}]", fault, known)
 
 
-def _known_names(card: IncidentSpec) -> SpecNames:
+def _known_names(spec: IncidentSpec) -> SpecNames:
     return SpecNames(
-        processes=frozenset(proc.name for proc in numbered_processes(card.proc)),
-        numbered=_numbered(card),
-        groups={name: server_names(name, backend) for name, backend in card.backend.items()},
-        peers=frozenset(name for name, backend in card.backend.items() if backend.kind in PEERS),
-        links=card.link,
-        toggles=frozenset(toggle.name for toggle in card.toggle),
-        settings=card.settings,
-        alike=frozenset(toggle.name for toggle in card.toggle if toggle.broken == toggle.canonical),
+        processes=frozenset(proc.name for proc in numbered_processes(spec.proc)),
+        numbered=_numbered(spec),
+        groups={name: server_names(name, backend) for name, backend in spec.backend.items()},
+        peers=frozenset(name for name, backend in spec.backend.items() if backend.kind in PEERS),
+        links=spec.link,
+        toggles=frozenset(setting.name for setting in spec.toggle),
+        settings=spec.settings,
+        alike=frozenset(setting.name for setting in spec.toggle if setting.broken == setting.canonical),
     )
 
 
-def _numbered(card: IncidentSpec) -> dict[str, tuple[str, ...]]:
+def _numbered(spec: IncidentSpec) -> dict[str, tuple[str, ...]]:
     """Return the process names of each `[[proc]]` that has a `count`."""
-    return {proc.name: proc.names for proc in card.proc if proc.count}
+    return {proc.name: proc.names for proc in spec.proc if proc.count}
 
 
 def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
@@ -353,113 +366,113 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
         seen.setdefault(name, i)
 
 
-def _toggle_errors(key: str, toggle: SettingSpec, seed: SeedRow) -> Iterator[str]:
-    switches = {value for value in toggle.values if value.strip().lower() in ON_OFF_WORDS}
+def _setting_spec_errors(key: str, setting: SettingSpec, seed: SeedRow) -> Iterator[str]:
+    switches = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
     if len(switches) == 2 and switches not in _SWITCHES:
         yield f"{key}.values: values are compared literally; use off and on, not {' and '.join(sorted(switches))}"
     for variant in ("broken", "canonical"):
-        if getattr(toggle, variant) not in toggle.values:
-            yield f"{key}.{variant}: {getattr(toggle, variant)!r} is not one of {', '.join(toggle.values)}"
-    for value in toggle.refused:
-        if value in toggle.values:
+        if getattr(setting, variant) not in setting.values:
+            yield f"{key}.{variant}: {getattr(setting, variant)!r} is not one of {', '.join(setting.values)}"
+    for value in setting.refused:
+        if value in setting.values:
             yield f"{key}.refused: {value!r} is also listed in `values`; remove one of them"
     for field, known in (("patterns", seed.patterns), ("cures", seed.canonical)):
-        for text in getattr(toggle, field):
+        for text in getattr(setting, field):
             if text not in known:
                 yield f"{key}.{field}: {text!r} is not listed in [seed]{did_you_mean(text, known)}"
 
 
-def _setting_errors(card: IncidentSpec) -> Iterator[str]:
+def _setting_errors(spec: IncidentSpec) -> Iterator[str]:
     """Validate the references to settings in the matrix, the backends and the conflicts."""
-    known = card.settings
-    toggles = {toggle.name: toggle.values for toggle in card.toggle}
-    if card.matrix is not None:
-        yield from matrix_errors(card.matrix, toggles)
-    yield from backend_errors(card.backend, toggles, {proc.name for proc in numbered_processes(card.proc)})
-    for i, conflict in enumerate(card.conflict):
+    known = spec.settings
+    allowed = {toggle.name: toggle.values for toggle in spec.toggle}
+    if spec.matrix is not None:
+        yield from matrix_errors(spec.matrix, allowed)
+    yield from backend_errors(spec.backend, allowed, {proc.name for proc in numbered_processes(spec.proc)})
+    for i, conflict in enumerate(spec.conflict):
         for setting in (f"{name}={value}" for name, value in conflict.toggles.items()):
             if setting not in known:
                 yield unknown_setting_error(f"conflict[{i}].toggles", setting, known)
 
 
-def _link_errors(key: str, link: Link, card: IncidentSpec, processes: Collection[str]) -> Iterator[str]:
-    if link.when and link.when not in card.settings:
-        yield unknown_setting_error(f"{key}.when", link.when, card.settings)
-    followers = {server for name, backend in card.backend.items() for server in replicas(name, backend)}
+def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection[str]) -> Iterator[str]:
+    if link.when and link.when not in spec.settings:
+        yield unknown_setting_error(f"{key}.when", link.when, spec.settings)
+    followers = {server for name, backend in spec.backend.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
         yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
     known = (
         *processes,
-        *card.backend,
-        *(server for name, backend in card.backend.items() for server in server_names(name, backend)),
+        *spec.backend,
+        *(server for name, backend in spec.backend.items() for server in server_names(name, backend)),
     )
     if link.dst == link.src or link.dst not in known:
         suggestion = did_you_mean(link.dst, known)
         yield f"{key}.dst: expected another process, a backend or a server of this spec, not {link.dst!r}{suggestion}"
     for name in ("delay_ms", "jitter_ms"):
-        yield from duration_errors(f"{key}.{name}", getattr(link, name), card.variant_settings("broken"))
+        yield from duration_errors(f"{key}.{name}", getattr(link, name), spec.variant_settings("broken"))
 
 
 # ---- applying settings
 
 
-def spec_for_settings(card: IncidentSpec, toggles: Mapping[str, str]) -> IncidentSpec:
+def spec_for_settings(spec: IncidentSpec, values: Mapping[str, str]) -> IncidentSpec:
     """Return the spec without the processes and links that these settings disable."""
-    settings = {"", *(f"{name}={value}" for name, value in toggles.items())}
-    absent = {proc.name for proc in card.proc if proc.when not in settings}
-    links = tuple(link for link in card.link if link.when in settings and absent.isdisjoint((link.src, link.dst)))
-    return msgspec.structs.replace(card, proc=tuple(proc for proc in card.proc if proc.name not in absent), link=links)
+    settings = {"", *(f"{name}={value}" for name, value in values.items())}
+    absent = {proc.name for proc in spec.proc if proc.when not in settings}
+    links = tuple(link for link in spec.link if link.when in settings and absent.isdisjoint((link.src, link.dst)))
+    return msgspec.structs.replace(spec, proc=tuple(proc for proc in spec.proc if proc.name not in absent), link=links)
 
 
-def without_faults(card: IncidentSpec) -> IncidentSpec:
+def without_faults(spec: IncidentSpec) -> IncidentSpec:
     """Return the spec without its faults, and with each process's `calm` arguments applied."""
-    procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in card.proc)
-    return msgspec.structs.replace(card, fault=(), proc=procs)
+    procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in spec.proc)
+    return msgspec.structs.replace(spec, fault=(), proc=procs)
 
 
-def resolve_settings(card: IncidentSpec, variant: str, settings: Iterable[str]) -> dict[str, str]:
+def resolve_settings(spec: IncidentSpec, variant: str, settings: Iterable[str]) -> dict[str, str]:
     """Return the variant's settings with `NAME=VALUE` overrides. Raise `UsageError` if any is invalid or conflicts."""
-    toggles = card.variant_settings(variant) | dict(parse_setting(card, text) for text in settings)
-    for conflict in card.conflict:
-        if conflict.toggles.items() <= toggles.items():
+    resolved = spec.variant_settings(variant) | dict(parse_setting(spec, text) for text in settings)
+    for conflict in spec.conflict:
+        if conflict.toggles.items() <= resolved.items():
             raise UsageError(
                 f"{' with '.join(f'{name}={value}' for name, value in conflict.toggles.items())}: {conflict.why}"
             )
-    return toggles
+    return resolved
 
 
-def parse_setting(card: IncidentSpec, text: str) -> tuple[str, str]:
+def parse_setting(spec: IncidentSpec, text: str) -> tuple[str, str]:
     """Parse `Fencing = ON` into ("fencing", "on"). Raise `UsageError` for an unknown setting or value."""
-    given, equals, wanted = text.partition("=")
-    if not equals or not given.strip():
+    name_text, equals, value_text = text.partition("=")
+    if not equals or not name_text.strip():
         raise UsageError(f"--set {text}: expected SETTING=VALUE")
-    by_name = {toggle.name: toggle for toggle in card.toggle}
-    name = match_name(given, by_name)
+    by_name = {setting.name: setting for setting in spec.toggle}
+    name = match_name(name_text, by_name)
     if name is None:
-        raise UsageError(
-            f"{card.slug} has no setting {given!r}{did_you_mean(given, by_name)}; settings: {', '.join(by_name)}"
-        )
-    toggle = by_name[name]
-    if (refused := match_name(wanted, toggle.refused)) is not None:
-        raise UsageError(f"{name}={refused} is not supported: {toggle.refused[refused]}")
-    value = toggle.formerly.get(wanted.strip().lower()) or match_value(wanted, toggle.values)
+        suggestion = did_you_mean(name_text, by_name)
+        raise UsageError(f"{spec.slug} has no setting {name_text!r}{suggestion}; settings: {', '.join(by_name)}")
+    setting = by_name[name]
+    if (refused := match_name(value_text, setting.refused)) is not None:
+        raise UsageError(f"{name}={refused} is not supported: {setting.refused[refused]}")
+    value = setting.formerly.get(value_text.strip().lower()) or match_value(value_text, setting.values)
     if value is None:
-        raise UsageError(
-            f"{name}={wanted}: expected one of {', '.join(toggle.values)}{did_you_mean(wanted, toggle.values)}"
-        )
+        suggestion = did_you_mean(value_text, setting.values)
+        raise UsageError(f"{name}={value_text}: expected one of {', '.join(setting.values)}{suggestion}")
     return name, value
 
 
-def with_live_setting(card: IncidentSpec, toggles: Mapping[str, str], name: str, value: str) -> dict[str, str]:
+def with_live_setting(spec: IncidentSpec, settings: Mapping[str, str], name: str, value: str) -> dict[str, str]:
     """Return a running incident's settings with one changed. Raise `UsageError` if it is invalid or not live."""
-    after = resolve_settings(card, "broken", (f"{other}={now}" for other, now in {**toggles, name: value}.items()))
-    if not next(toggle for toggle in card.toggle if toggle.name == name).hot:
-        live = ", ".join(toggle.name for toggle in card.toggle if toggle.hot) or "none"
+    after = resolve_settings(
+        spec, "broken", (f"{other}={current}" for other, current in {**settings, name: value}.items())
+    )
+    if not next(setting for setting in spec.toggle if setting.name == name).hot:
+        live = ", ".join(setting.name for setting in spec.toggle if setting.hot) or "none"
         raise UsageError(f"{name} cannot be changed during a run; live settings: {live}")
     return after
 
 
-def condition_holds(when: str, toggles: Mapping[str, str]) -> bool:
+def condition_holds(when: str, settings: Mapping[str, str]) -> bool:
     """Return whether the condition `SETTING=VALUE` holds. An empty condition always does."""
     name, _, value = when.partition("=")
-    return not when or toggles[name] == value
+    return not when or settings[name] == value

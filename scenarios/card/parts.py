@@ -42,9 +42,9 @@ def find_trigger(text: str) -> Trigger | None:
 
 def read_trigger(text: str) -> Trigger:
     """Parse a trigger from a validated spec."""
-    on = find_trigger(text)
-    assert on is not None, text
-    return on
+    trigger = find_trigger(text)
+    assert trigger is not None, text
+    return trigger
 
 
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
@@ -52,22 +52,22 @@ def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str
     return f"{key}: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, known)}"
 
 
-def duration_errors(key: str, length: DurationSpec, toggles: Container[str]) -> Iterator[str]:
+def duration_errors(key: str, duration: DurationSpec, settings: Container[str]) -> Iterator[str]:
     """Yield an error if a duration is invalid. An empty duration is valid."""
-    if isinstance(length, str):
-        product = _PRODUCT.match(length)
-        good = not length or (product[1] in toggles if product else bool(_NUMBER.match(length)))
+    if isinstance(duration, str):
+        product = _PRODUCT.match(duration)
+        valid = not duration or (product[1] in settings if product else bool(_NUMBER.match(duration)))
     else:
-        good = length >= 0
-    if not good:
-        yield f"{key}: expected a number, a setting whose name ends in _ms, or 'SETTING * NUMBER', not {length!r}"
+        valid = duration >= 0
+    if not valid:
+        yield f"{key}: expected a number, a setting whose name ends in _ms, or 'SETTING * NUMBER', not {duration!r}"
 
 
-def duration_ms(length: DurationSpec, toggles: Mapping[str, str], scale: float) -> float:
+def duration_ms(duration: DurationSpec, settings: Mapping[str, str], scale: float) -> float:
     """Evaluate a validated duration such as `ttl_ms * 2.5` with a run's settings and time scale."""
-    if not isinstance(length, str):
-        return length * scale
-    match = _PRODUCT.match(length)
+    if not isinstance(duration, str):
+        return duration * scale
+    match = _PRODUCT.match(duration)
     if match is None:
-        return float(length or 0) * scale
-    return float(toggles[match[1]]) * float(match[2] or 1) * scale
+        return float(duration or 0) * scale
+    return float(settings[match[1]]) * float(match[2] or 1) * scale

@@ -36,33 +36,33 @@ def line_by_key(text: str) -> dict[str, int]:
 
 def line_of(error: str, text: str) -> int:
     """Return the line of the key that starts `error` ("proc[2].args.lock: …"), or of its nearest enclosing table."""
-    known = line_by_key(text)
-    where, _, message = error.partition(":")
+    line_numbers = line_by_key(text)
+    key_path, _, message = error.partition(":")
     # msgspec does not name the key of a mapping, so prefer the candidate line that contains the quoted value.
-    if _ANY in where:
-        pattern = re.compile(re.escape(where).replace(re.escape(_ANY), r"\.[^.]+"))
+    if _ANY in key_path:
+        pattern = re.compile(re.escape(key_path).replace(re.escape(_ANY), r"\.[^.]+"))
         lines = text.split("\n")
         quoted = re.search(r"'([^']*)'", message)
-        candidates = [number for key, number in known.items() if pattern.fullmatch(key)]
+        candidates = [number for key, number in line_numbers.items() if pattern.fullmatch(key)]
         return next(
             (number for number in candidates if quoted and quoted[1] in lines[number - 1]),
             candidates[0] if candidates else 1,
         )
-    return _nearest(where, known) or 1
+    return _nearest(key_path, line_numbers) or 1
 
 
-def _nearest(where: str, known: Mapping[str, int]) -> int | None:
-    while where and where not in known:
-        where = re.sub(r"(\[[^\[\]]*\]|\.?[^.\[\]]+)\Z", "", where)
-    return known.get(where)
+def _nearest(key_path: str, line_numbers: Mapping[str, int]) -> int | None:
+    while key_path and key_path not in line_numbers:
+        key_path = re.sub(r"(\[[^\[\]]*\]|\.?[^.\[\]]+)\Z", "", key_path)
+    return line_numbers.get(key_path)
 
 
-def allowed_values(struct: type, where: str) -> tuple[str, ...]:
-    """Return the values of the key `where` in `struct` if its type is a `Literal`, else ()."""
+def allowed_values(struct: type, key_path: str) -> tuple[str, ...]:
+    """Return the values of the key `key_path` in `struct` if its type is a `Literal`, else ()."""
     kind: Any = struct
-    for name in re.sub(r"\[[^\]]*\]", "", where).split("."):
+    for name in re.sub(r"\[[^\]]*\]", "", key_path).split("."):
         fields = get_type_hints(kind) if isinstance(kind, type) else {}
         kind = fields.get(name, kind)
         if get_origin(kind) in (tuple, dict):
-            kind = next(one for one in reversed(get_args(kind)) if one is not Ellipsis)
+            kind = next(argument for argument in reversed(get_args(kind)) if argument is not Ellipsis)
     return tuple(map(str, get_args(kind))) if get_origin(kind) is Literal else ()

@@ -55,14 +55,14 @@ def numbered_processes(procs: Iterable[Proc]) -> tuple[Proc, ...]:
     return tuple(msgspec.structs.replace(proc, name=name, count=0) for proc in procs for name in proc.names)
 
 
-def arguments(proc: Proc, toggles: Mapping[str, str], workload: Any, scale: float) -> dict[str, Any]:
+def arguments(proc: Proc, settings: Mapping[str, str], workload: Any, scale: float) -> dict[str, Any]:
     """Return a process's arguments with settings substituted and durations scaled."""
     found = {}
     for name, value in proc.args.items():
         if value == "$workload":
             value = workload
         elif isinstance(value, str) and value.startswith("$"):
-            value = toggles[value[1:]]
+            value = settings[value[1:]]
         found[name] = float(value) * scale if name.endswith("_ms") else value
     return found
 
@@ -75,15 +75,17 @@ def process_count_errors(procs: Iterable[Proc]) -> Iterator[str]:
 
 
 def proc_errors(
-    procs: tuple[Proc, ...], toggles: Mapping[str, tuple[str, ...]], hot: Container[str], *, proxies: bool
+    procs: tuple[Proc, ...], allowed_values: Mapping[str, tuple[str, ...]], hot: Container[str], *, proxies: bool
 ) -> Iterator[str]:
-    """Yield validation errors.
+    """Yield the validation errors of the processes.
 
-    `toggles` maps each setting to its values, `hot` names the live settings, and `proxies` says whether the spec has
-    links, whose proxy names are then reserved.
+    Args:
+        allowed_values: The values of each setting.
+        hot: The names of the live settings.
+        proxies: Whether the spec has links, whose proxy names are then reserved.
     """
     processes: dict[str, int] = {}  # name -> the first entry that has it
-    settings = {f"{name}={value}" for name, values in toggles.items() for value in values}
+    settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
     for i, proc in enumerate(procs):
         key = f"proc[{i}]"
         if not all(map(NAME.match, proc.names)):
@@ -98,24 +100,27 @@ def proc_errors(
                 yield f"{key}.name: the name {name!r} is already used by proc[{processes[name]}]"
         if proc.when and proc.when not in settings:
             yield unknown_setting_error(f"{key}.when", proc.when, settings)
-        yield from _argument_errors(key, proc, toggles, hot)
+        yield from _argument_errors(key, proc, allowed_values, hot)
     for i, proc in enumerate(procs):
-        on = find_trigger(proc.start_on)
+        trigger = find_trigger(proc.start_on)
         if proc.start_on and (
-            on is None or on.kind != "trace" or on.process not in processes or on.process in proc.names
+            trigger is None
+            or trigger.kind != "trace"
+            or trigger.process not in processes
+            or trigger.process in proc.names
         ):
             yield (
-                f"proc[{i}].start_on: expected 'trace:EVENT@PROCESS' with another process of this spec, "
+                f"proc[{i}].start_on: expected 'trace:EVENT@PROCESS', where PROCESS is another process in this spec, "
                 f"not {proc.start_on!r}"
             )
 
 
-def _argument_errors(key: str, proc: Proc, toggles: Mapping[str, Any], hot: Container[str]) -> Iterator[str]:
+def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], hot: Container[str]) -> Iterator[str]:
     for name, value in proc.args.items():
         if not isinstance(value, str) or not value.startswith("$"):
             continue
-        if value[1:] not in toggles and value != "$workload":
-            yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{did_you_mean(value[1:], toggles)}"
+        if value[1:] not in settings and value != "$workload":
+            yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{did_you_mean(value[1:], settings)}"
         if value[1:] in hot:
             yield (
                 f"{key}.args.{name}: {value[1:]} is a live setting, but arguments are read only at startup; "

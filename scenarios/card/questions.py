@@ -33,6 +33,7 @@ class Questions(msgspec.Struct, frozen=True):
     """The questions about one incident.
 
     Attributes:
+        remedies: The candidate fixes; `causes` are the candidate root causes.
         guess: The `[demo]` question about the outcome, with the options `guesses`; empty without `[demo]`.
         promise: The service's objective.
         alerts: The alerts that the on-call engineer saw.
@@ -47,30 +48,30 @@ class Questions(msgspec.Struct, frozen=True):
     remedies: tuple[Answer, ...] = ()
 
 
-def letter_of(place: int) -> str:
+def letter_of(index: int) -> str:
     """Return an option's letter. It is lowercase because users may press it, and `A` stops a talk's runs."""
-    return "abcdefgh"[place]
+    return "abcdefgh"[index]
 
 
-def build_questions(card: IncidentSpec) -> Questions:
+def build_questions(spec: IncidentSpec) -> Questions:
     """Build the questions. The remedies are one fix, at most one partial mitigation, and a few harmful actions."""
-    drill = card.drill
-    causes = tuple(Answer(one.text, one.right, one.why_not) for one in drill.diagnosis)
+    drill = spec.drill
+    causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnosis)
     remedies = (
         _answer(drill.right_actions[0], right=True),
         *(_answer(text, right=False) for text in (*drill.relieving[:1], *drill.harmful[:HARMFUL_MAX])),
     )
-    asked = Questions(
-        promise=card.seed.task,
+    questions = Questions(
+        promise=spec.seed.task,
         alerts=drill.alerts,
         causes=_ordered_by_hash(causes),
         remedies=_ordered_by_hash(remedies),
     )
-    if card.demo is None:
-        return asked
-    guesses = (Answer(card.demo.right, right=True), *(Answer(text, right=False) for text in card.demo.wrong))
+    if spec.demo is None:
+        return questions
+    guesses = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
     return msgspec.structs.replace(
-        asked, headline=card.demo.headline, guess=card.demo.question, guesses=_ordered_by_hash(guesses)
+        questions, headline=spec.demo.headline, guess=spec.demo.question, guesses=_ordered_by_hash(guesses)
     )
 
 

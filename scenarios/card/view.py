@@ -371,4 +371,4 @@ def _same_as_errors(key: str, column: Column, columns: tuple[Column, ...]) -> It
 def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
     match = _SOURCE.match(text)
     if match is None or (match[2] and match[2] not in processes):
-        yield f"{key}: expected 'ledger|history|trace[/PROCESS]:KIND' with a process of this spec, not {text!r}"
+        yield f"{key}: expected 'ledger|history|trace[/PROCESS]:KIND' naming a process in this spec, not {text!r}"

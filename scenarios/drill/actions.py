@@ -93,7 +93,7 @@ def command_name(word: str) -> str:
     return _COMMAND_NAMES.get(verb, verb)
 
 
-def parse_drill_script(text: str, name: str, card: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
+def parse_drill_script(text: str, name: str, spec: IncidentSpec, choices: Sequence[Choice]) -> tuple[DrillAction, ...]:
     """Parse the script `name` and sort its actions by time. Raise `UsageError` with one line per invalid command."""
     actions = list[DrillAction]()
     errors = list[str]()
@@ -101,7 +101,7 @@ def parse_drill_script(text: str, name: str, card: IncidentSpec, choices: Sequen
         command = _COMMENT.sub("", line)
         if command.strip():
             try:
-                actions.append(parse_action(command, card, choices, scripted=True))
+                actions.append(parse_action(command, spec, choices, scripted=True))
             except InvalidAction as error:
                 errors.append(f"{name}:{number}:{error.column}: {error}")
     if errors:
@@ -109,7 +109,7 @@ def parse_drill_script(text: str, name: str, card: IncidentSpec, choices: Sequen
     return tuple(sorted(actions, key=lambda action: action.at_s))
 
 
-def parse_action(line: str, card: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False) -> DrillAction:
+def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, scripted: bool = False) -> DrillAction:
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
@@ -126,7 +126,7 @@ def parse_action(line: str, card: IncidentSpec, choices: Sequence[Choice], *, sc
         if verb == "diagnose":
             choice = _select_choice(match["rest"] or "", choices, scripted=scripted)
             return DrillAction(verb, choice.text, at_s, batch, choice.id)
-        return DrillAction(verb, _ARGUMENT_READERS[verb](match["rest"] or "", card), at_s, batch)
+        return DrillAction(verb, _ARGUMENT_READERS[verb](match["rest"] or "", spec), at_s, batch)
     except UsageError as error:
         raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
@@ -148,13 +148,13 @@ def _parse_seconds(text: str) -> float:
     return after_us / SECOND
 
 
-def _no_argument(rest: str, card: IncidentSpec) -> str:
+def _no_argument(rest: str, spec: IncidentSpec) -> str:
     if rest:
         raise UsageError(f"unexpected argument {rest!r}: this command takes none")
     return ""
 
 
-def _parse_log_file(rest: str, card: IncidentSpec) -> str:
+def _parse_log_file(rest: str, spec: IncidentSpec) -> str:
     """Parse the name of a log file, with or without `.jsonl`."""
     file = rest.removesuffix(".jsonl")
     if not _PIN.match(file):
@@ -188,37 +188,37 @@ def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> C
     raise UsageError(f"diagnose: {rest!r} {found} (choose from: {options})")
 
 
-def _parse_note(rest: str, card: IncidentSpec) -> str:
+def _parse_note(rest: str, spec: IncidentSpec) -> str:
     text = " ".join(rest.strip('"“”').split())
     if not text:
         raise UsageError("note: expected a one-sentence summary of the incident")
     return text
 
 
-def _parse_setting(rest: str, card: IncidentSpec) -> str:
+def _parse_setting(rest: str, spec: IncidentSpec) -> str:
     """Parse `SETTING VALUE`. Errors reveal no more than the `settings` command, since the drill may be blind."""
     text, _, value = rest.replace("=", " ").partition(" ")
-    adjustable = tuple(toggle for toggle in card.toggle if not toggle.staged)
-    names = [toggle.name for toggle in adjustable]
+    adjustable = tuple(setting for setting in spec.toggle if not setting.staged)
+    names = [setting.name for setting in adjustable]
     if (name := match_name(text, names)) is None:
         problem = f"unknown setting {text!r}{did_you_mean(text, names)}" if text else "expected a setting and a value"
         raise UsageError(f"{problem}; choose from {', '.join(names)}")
-    return "=".join(parse_setting(msgspec.structs.replace(card, toggle=adjustable), f"{name}={value.strip()}"))
+    return "=".join(parse_setting(msgspec.structs.replace(spec, toggle=adjustable), f"{name}={value.strip()}"))
 
 
-def _parse_process(rest: str, card: IncidentSpec) -> str:
-    known = visible_processes(card)
+def _parse_process(rest: str, spec: IncidentSpec) -> str:
+    known = visible_processes(spec)
     if rest not in known:
         problem = f"unknown process {rest!r}{did_you_mean(rest, known)}" if rest else "expected a process"
         raise UsageError(f"{problem}; choose from {', '.join(known)}")
     return rest
 
 
-def visible_processes(card: IncidentSpec) -> tuple[str, ...]:
+def visible_processes(spec: IncidentSpec) -> tuple[str, ...]:
     """Return the processes and backend servers that an operator can see. Link proxies are excluded."""
     return (
-        *(proc.name for proc in card.proc),
-        *(server for name, backend in card.backend.items() for server in server_names(name, backend)),
+        *(proc.name for proc in spec.proc),
+        *(server for name, backend in spec.backend.items() for server in server_names(name, backend)),
     )
 
 

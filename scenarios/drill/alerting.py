@@ -19,8 +19,8 @@ class AlertMonitor:
         baselines: The value of each alert's measure in the last baseline batch.
     """
 
-    def __init__(self, card: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
-        self._rules = card.drill.alert
+    def __init__(self, spec: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
+        self._rules = spec.drill.alert
         self._scale = scale
         self._page = page
         self._evaluators: list[AlertEvaluator] = []

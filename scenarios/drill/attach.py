@@ -67,15 +67,15 @@ TO_CLIENT: Codec[DrillMessage] = Codec(DrillMessage)
 class DrillAttachServer(AttachServer["_ClientConnection"]):
     """The instructors and observers of one drill. A client that attaches late first receives the recent events."""
 
-    def __init__(self, shift: DrillSession, card: IncidentSpec, plan: Plan) -> None:
+    def __init__(self, session: DrillSession, spec: IncidentSpec, plan: Plan) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
-        self._shift = shift
-        self._card = card
+        self._session = session
+        self._spec = spec
         self._plan = plan
-        self._began_s = time.monotonic() - shift.log().lasted_s
+        self._began_s = time.monotonic() - session.log().lasted_s
         self._backlog: list[DrillMessage] = []
         self._ended = False
-        shift.listeners.append(self._broadcast)
+        session.listeners.append(self._broadcast)
 
     def _broadcast(self, text: str) -> None:
         event = DrillMessage(self.now_s, text)
@@ -97,17 +97,17 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
 
     def _introduction(self, role: Role) -> list[str]:
         """Return a new client's first lines. For an observer, they must not reveal the root cause."""
-        expected = f"service objective: {self._card.seed.task}"
+        objective = f"service objective: {self._spec.seed.task}"
         if role == "observer":
-            return [expected]
-        head = self._card.scenario
-        drill = self._card.drill
+            return [objective]
+        info = self._spec.scenario
+        drill = self._spec.drill
         hints = [f"suggested hint: {hint}" for hint in drill.hints]
         return [
-            f"{head.slug}: {head.title}",
-            expected,
+            f"{info.slug}: {info.title}",
+            objective,
             f"root cause: {drill.right}",
-            describe_key_signal(self._card),
+            describe_key_signal(self._spec),
             *hints,
             INSTRUCTOR_HELP,
         ]
@@ -115,12 +115,12 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
     def detach(self, client: _ClientConnection) -> None:
         super().detach(client)
         if not any(other.role == "instructor" for other in self.clients):
-            self._shift.set_hold(False)  # no instructor is left to release the hold
+            self._session.set_hold(False)  # no instructor is left to release the hold
 
-    def execute(self, text: str, answer: Answer) -> str:
+    def execute(self, text: str, on_result: Answer) -> str:
         """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
 
-        The result of `inject` is passed to `answer` later.
+        The result of `inject` is passed to `on_result` later.
         """
         word, _, rest = " ".join(text.split()).partition(" ")
         match word.lower():
@@ -129,15 +129,15 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
                     f"{word}: missing {'FAULT, such as pause payd 3s' if word.lower() == 'inject' else 'TEXT'}"
                 )
             case "hint":
-                self._shift.add_remark("hint", rest)
+                self._session.add_remark("hint", rest)
                 return "hint sent to the trainee"
             case "note":
-                self._shift.add_remark("note", rest)
+                self._session.add_remark("note", rest)
                 return "note saved for the debrief"
             case "inject":
-                return self._shift.inject(rest, answer)
+                return self._session.inject(rest, on_result)
             case "wait" | "go":
-                self._shift.set_hold(word.lower() == "wait")
+                self._session.set_hold(word.lower() == "wait")
                 return "next batch on hold until you type go" if word.lower() == "wait" else "drill resumed"
         raise UsageError(f"unknown command {word!r}; {INSTRUCTOR_HELP}")
 
@@ -184,18 +184,18 @@ class _ClientConnection(FramedConnection[AttachRequest | InstructorLine]):
 
 
 @asynccontextmanager
-async def serve_drill(shift: DrillSession, card: IncidentSpec, plan: Plan) -> AsyncIterator[DrillAttachServer]:
+async def serve_drill(session: DrillSession, spec: IncidentSpec, plan: Plan) -> AsyncIterator[DrillAttachServer]:
     """Accept instructors and observers for the duration of the block."""
-    seats = DrillAttachServer(shift, card, plan)
+    server = DrillAttachServer(session, spec, plan)
     with ExitStack() as cleanup:
         with suppress(OSError):  # a sandbox may forbid the socket; the drill then runs without other clients
             endpoint = cleanup.enter_context(named_socket(RunningDrill(os.getpid(), plan.seed).socket_name))
-            await seats.listen(lambda: _ClientConnection(seats), endpoint)
-            cleanup.callback(seats.stop_listening)
+            await server.listen(lambda: _ClientConnection(server), endpoint)
+            cleanup.callback(server.stop_listening)
         try:
-            yield seats
+            yield server
         finally:
-            seats.end("the trainee left before the drill finished")
+            server.end("the trainee left before the drill finished")
 
 
 class RunningDrill(msgspec.Struct, frozen=True, order=True):
@@ -237,7 +237,7 @@ class DrillClient(FramedConnection[DrillMessage]):
     """A client's connection to a drill.
 
     Attributes:
-        heard: The received messages, followed by None when the connection ends.
+        messages: The received messages, followed by None when the connection ends.
         left: Whether this client ended the connection itself.
     """
 
@@ -268,6 +268,6 @@ class DrillClient(FramedConnection[DrillMessage]):
 
 async def attach_to_drill(drill: RunningDrill, role: Role) -> DrillClient:
     """Attach to a running drill. Raise `OSError` if the connection fails."""
-    visit = DrillClient(role)
-    await asyncio.get_running_loop().create_unix_connection(lambda: visit, drill.address)
-    return visit
+    client = DrillClient(role)
+    await asyncio.get_running_loop().create_unix_connection(lambda: client, drill.address)
+    return client

@@ -14,21 +14,26 @@ Settings = tuple[float, Mapping[str, str]]
 
 
 def list_changes(
-    batches: Sequence[BatchResult], deeds: Sequence[ActionRecord], at_work: Settings | None = None
+    batches: Sequence[BatchResult], actions: Sequence[ActionRecord], running_batch: Settings | None = None
 ) -> tuple[Change, ...]:
-    """List all changes in time order. `at_work` describes the batch that is still running, if any.
+    """List all changes in time order. `running_batch` describes the batch that is still running, if any.
 
     A setting that differs from the previous batch is attributed to a release unless the trainee set it.
     """
-    own = [done for done in deeds if done.deed.verb == "set"]
-    found = [
-        Change(done.at_s, "trainee", f"restarted {done.deed.what}") for done in deeds if done.deed.verb == "restart"
+    setting_changes = [record for record in actions if record.deed.verb == "set"]
+    changes = [
+        Change(record.at_s, "trainee", f"restarted {record.deed.what}")
+        for record in actions
+        if record.deed.verb == "restart"
     ]
-    found += [Change(done.at_s, "trainee", f"{done.deed.what} ({done.effect})", done.since_s) for done in own]
+    changes += [
+        Change(record.at_s, "trainee", f"{record.deed.what} ({record.effect})", record.since_s)
+        for record in setting_changes
+    ]
     settings = [(batch.began_s, batch.ended_s, batch.toggles) for batch in batches]
-    settings += [(at_work[0], inf, dict(at_work[1]))] if at_work is not None else []
+    settings += [(running_batch[0], inf, dict(running_batch[1]))] if running_batch is not None else []
     for (_, _, before), (began_s, ended_s, after) in pairwise(settings):
         changed = (f"{name}={value}" for name, value in after.items() if before.get(name) != value)
-        mine = {done.deed.what for done in own if done.at_s <= ended_s}
-        found += [Change(began_s, "release", text) for text in changed if text not in mine]
-    return tuple(sorted(found, key=lambda change: change.at_s))
+        set_by_trainee = {record.deed.what for record in setting_changes if record.at_s <= ended_s}
+        changes += [Change(began_s, "release", text) for text in changed if text not in set_by_trainee]
+    return tuple(sorted(changes, key=lambda change: change.at_s))

@@ -24,21 +24,21 @@ from scenarios.drill.session import DrillSession
 
 
 def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:
-    """Claim the newest resumable drill, or the newest with `seed`, by renaming its file. Return None if none is."""
+    """Claim the newest resumable drill (with `seed`, if given) by renaming its file. Return None if none exists."""
     for path, drill in reversed(list_resumable(folder)):
         if seed in (None, drill.log.plan.seed) and drill.rest is not None:
-            own = _checkpoint_path(path.parent)
+            claimed = _checkpoint_path(path.parent)
             with suppress(FileNotFoundError):  # another terminal claimed it first
-                path.rename(own)
-                return ClaimedCheckpoint(own, drill.log, drill.rest, drill.blind)
+                path.rename(claimed)
+                return ClaimedCheckpoint(claimed, drill.log, drill.rest, drill.blind)
     return None
 
 
 @contextmanager
 def checkpointing(
     folder: Path | None,
-    shift: DrillSession,
-    card: IncidentSpec,
+    session: DrillSession,
+    spec: IncidentSpec,
     *,
     blind: bool,
     before: ClaimedCheckpoint | None = None,
@@ -54,7 +54,7 @@ def checkpointing(
     path = before.file if before is not None else _checkpoint_path(folder)
 
     def write_checkpoint(_: str = "") -> None:
-        log = shift.log()
+        log = session.log()
         with suppress(EnvironmentFailed):  # a full disk is reported when the final result is saved
             write(
                 path,
@@ -63,14 +63,14 @@ def checkpointing(
                     time.time(),
                     blind,
                     log,
-                    score_drill(log, card.drill),
+                    score_drill(log, spec.drill),
                     ended=False,
-                    rest=shift.resume_state(),
+                    rest=session.resume_state(),
                 ),
             )
 
     write_checkpoint()
-    shift.listeners.append(write_checkpoint)
+    session.listeners.append(write_checkpoint)
     try:
         yield path
     except KeyboardInterrupt:
@@ -82,7 +82,7 @@ def checkpointing(
     else:
         path.unlink(missing_ok=True)
     finally:
-        shift.listeners.remove(write_checkpoint)
+        session.listeners.remove(write_checkpoint)
 
 
 def _checkpoint_path(folder: Path) -> Path:

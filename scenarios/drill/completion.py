@@ -31,25 +31,27 @@ USAGES = {
 
 
 def complete_line(
-    text: str, card: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
+    text: str, spec: IncidentSpec, plan: Plan, processes: tuple[str, ...], files: tuple[str, ...]
 ) -> tuple[str, ...]:
     """Return the completed command lines that start with `text`."""
     verb, space, rest = text.partition(" ")
     if not space:
         return tuple(word for word in USAGES if word.startswith(text.lower()))
-    name, named, _ = rest.partition(" ")
-    adjustable = {toggle.name: toggle.values for toggle in card.toggle if not toggle.staged}
-    known = {
+    name, has_name, _ = rest.partition(" ")
+    adjustable = {setting.name: setting.values for setting in spec.toggle if not setting.staged}
+    arguments = {
         "log": processes,
         "restart": processes,
         "pin": files,
         "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
-        "set": tuple(f"{name} {value}" for value in adjustable.get(name, ())) if named else tuple(adjustable),
+        "set": tuple(f"{name} {value}" for value in adjustable.get(name, ())) if has_name else tuple(adjustable),
     }
-    return tuple(f"{verb} {word}" for word in known.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower()))
+    return tuple(
+        f"{verb} {word}" for word in arguments.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower())
+    )
 
 
-def explain_line(text: str, card: IncidentSpec, plan: Plan) -> tuple[str, ...]:
+def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     """Return help lines for `text`: the action that it would perform, or its usage if it is incomplete."""
     verb, _, rest = text.strip().partition(" ")
     name = command_name(verb)
@@ -59,7 +61,7 @@ def explain_line(text: str, card: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     if stored_verb(verb) not in VERBS or not rest:
         return (USAGES[name],)
     try:
-        deed = parse_action(text, card, plan.choices)
+        action = parse_action(text, spec, plan.choices)
     except UsageError as error:
         return (USAGES[name], str(error))
-    return (f"{name} {deed.what}",)
+    return (f"{name} {action.what}",)

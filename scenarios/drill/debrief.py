@@ -36,18 +36,18 @@ NO_ALERT = "no alert fired"
 
 def build_timeline(log: DrillLog) -> list[tuple[float, str]]:
     """Return the timeline as (seconds, text): pages, actions, batches, releases and instructor remarks."""
-    found = [(alert.at_s, f"PAGE {alert.name}: {alert.says}") for alert in _pages(log)]
-    found += [(done.at_s, done.description) for done in log.deeds]
-    found += [(batch.ended_s, f"batch {batch.number}: {describe_batch(batch)}") for batch in log.batches]
-    found += _releases(log)
-    found += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
-    return sorted(found, key=lambda event: event[0])
+    events = [(alert.at_s, f"PAGE {alert.name}: {alert.says}") for alert in _pages(log)]
+    events += [(record.at_s, record.description) for record in log.deeds]
+    events += [(batch.ended_s, f"batch {batch.number}: {describe_batch(batch)}") for batch in log.batches]
+    events += _releases(log)
+    events += [(remark.at_s, f"instructor {remark.kind}: {remark.text}") for remark in log.remarks]
+    return sorted(events, key=lambda event: event[0])
 
 
 def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
     """Yield the releases of the change log, marked as unrelated to the incident or as its trigger."""
     harmless = {release.setting for release in log.plan.releases}
-    struck_s = next((batch.began_s for batch in log.batches if batch.struck), None)
+    incident_start_s = next((batch.began_s for batch in log.batches if batch.struck), None)
     harmful: dict[float, list[str]] = {}
     for change in list_changes(log.batches, log.deeds):
         if change.author == "release" and change.text in harmless:
@@ -55,7 +55,7 @@ def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
         elif change.author == "release":
             harmful.setdefault(change.at_s, []).append(change.text)
     for at_s, settings in harmful.items():
-        yield at_s, f"release: {', '.join(settings)}{' (triggered the incident)' if at_s == struck_s else ''}"
+        yield at_s, f"release: {', '.join(settings)}{' (triggered the incident)' if at_s == incident_start_s else ''}"
 
 
 def _pages(log: DrillLog) -> Iterator[AlertFired]:
@@ -70,31 +70,38 @@ def _pages(log: DrillLog) -> Iterator[AlertFired]:
 
 def format_points(score: Score) -> str:
     """Format the points earned and available for each part of the score."""
-    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{worth}" for name, worth in MAX_POINTS.items()]
+    parts = [f"{PART_NAMES[name]} {score.parts[name]:g}/{maximum}" for name, maximum in MAX_POINTS.items()]
     return " · ".join([*parts, f"hints −{HINT_COST * score.hints}"] if score.hints else parts)
 
 
 def describe_evidence(log: DrillLog) -> str:
     """Describe the pinned log files and the files that show the root cause."""
-    pinned = dict.fromkeys(done.deed.what for done in log.deeds if done.deed.verb == "pin")
-    shown_by = sorted({file for batch in log.batches if batch.struck for file in batch.shown_by if "/" in file})
-    shown = f"; relevant logs: {', '.join(shown_by)}" if shown_by else ""
+    pinned = dict.fromkeys(record.deed.what for record in log.deeds if record.deed.verb == "pin")
+    evidence_files = sorted({file for batch in log.batches if batch.struck for file in batch.shown_by if "/" in file})
+    shown = f"; relevant logs: {', '.join(evidence_files)}" if evidence_files else ""
     return f"pinned {', '.join(pinned) or 'nothing'}{shown}"
 
 
-def describe_key_signal(card: IncidentSpec) -> str:
-    return f"Key signal: {' '.join(card.drill.telltale.split())}."
+def describe_key_signal(spec: IncidentSpec) -> str:
+    return f"Key signal: {' '.join(spec.drill.telltale.split())}."
 
 
-def why_not(card: IncidentSpec, answer_id: str) -> str:
+def why_not(spec: IncidentSpec, answer_id: str) -> str:
     """Return the spec's reason why an answer is wrong, or "". In older drills the id is the answer's wording."""
-    return next((one.why_not for one in card.drill.diagnosis if answer_id in (one.id, *one.formerly, one.text)), "")
+    return next(
+        (
+            diagnosis.why_not
+            for diagnosis in spec.drill.diagnosis
+            if answer_id in (diagnosis.id, *diagnosis.formerly, diagnosis.text)
+        ),
+        "",
+    )
 
 
-def settings_changed(log: DrillLog, card: IncidentSpec) -> list[str]:
+def settings_changed(log: DrillLog, spec: IncidentSpec) -> list[str]:
     """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
-    helps = {toggle.name: toggle.help for toggle in card.toggle}
-    last = {done.deed.what.partition("=")[0]: done.deed.what for done in log.deeds if done.deed.verb == "set"}
+    helps = {toggle.name: toggle.help for toggle in spec.toggle}
+    last = {record.deed.what.partition("=")[0]: record.deed.what for record in log.deeds if record.deed.verb == "set"}
     return [f"{markdown_code(setting)}: {escape_markdown(helps.get(name, ''))}" for name, setting in last.items()]
 
 
@@ -140,23 +147,23 @@ class Effect(NamedTuple):
 
 def measure_effects(log: DrillLog) -> list[Effect]:
     """Return the effect of each setting change, grouped by the first batch that ran with it."""
-    struck = [batch for batch in log.batches if batch.struck and not batch.invalid]
-    found: dict[int, Effect] = {}
-    for done in (done for done in log.deeds if done.deed.verb == "set"):
-        after = next((batch for batch in struck if batch.began_s >= done.in_force_s), None)
-        before = next((batch for batch in reversed(struck) if batch.ended_s <= done.at_s), None)
+    affected = [batch for batch in log.batches if batch.struck and not batch.invalid]
+    effects: dict[int, Effect] = {}
+    for record in (record for record in log.deeds if record.deed.verb == "set"):
+        after = next((batch for batch in affected if batch.began_s >= record.in_force_s), None)
+        before = next((batch for batch in reversed(affected) if batch.ended_s <= record.at_s), None)
         number = after.number if after is not None else 0
-        if number in found:
-            found[number] = found[number]._replace(settings=(*found[number].settings, done.deed.what))
+        if number in effects:
+            effects[number] = effects[number]._replace(settings=(*effects[number].settings, record.deed.what))
             continue
-        found[number] = Effect(
-            (done.deed.what,),
+        effects[number] = Effect(
+            (record.deed.what,),
             before.violations if before is not None else None,
             after.violations if after is not None else None,
             before.served if before is not None else 1.0,
             after.served if after is not None else 1.0,
         )
-    return list(found.values())
+    return list(effects.values())
 
 
 def faults_of_batch(batch: BatchResult) -> tuple[str, ...]:
@@ -176,67 +183,67 @@ def faults_of_batch(batch: BatchResult) -> tuple[str, ...]:
 
 def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
     """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
-    harm = score.harm
-    read_s = drill.par_detect_s * log.pars
-    struck = [batch for batch in log.batches if batch.struck]
-    if struck and all(batch.invalid for batch in struck):
+    impact = score.harm
+    ack_target_s = drill.par_detect_s * log.pars
+    affected = [batch for batch in log.batches if batch.struck]
+    if affected and all(batch.invalid for batch in affected):
         return "no affected batch could be scored"
-    if not harm.share and not score.parts["harm"]:
-        return f"{format_violations(harm.count)}; the drill ended too early to score the impact"
-    if not harm.share:
-        why = f", not counted: their batches started before the {read_s:.0f} s ack target" if harm.count else ""
-        return f"{format_violations(harm.count)}{why}"
+    if not impact.share and not score.parts["harm"]:
+        return f"{format_violations(impact.count)}; the drill ended too early to score the impact"
+    if not impact.share:
+        why = f", not counted: their batches started before the {ack_target_s:.0f} s ack target" if impact.count else ""
+        return f"{format_violations(impact.count)}{why}"
     counted = preventable_batches(log, drill)
     where = (
-        f"batches that started after the {read_s:.0f} s ack target"
+        f"batches that started after the {ack_target_s:.0f} s ack target"
         if log.alerts
         else "all affected batches (no alert fired)"
     )
     what = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
-    return f"{format_violations(harm.count)}; {harm.share:.0%} {what} in {where}"
+    return f"{format_violations(impact.count)}; {impact.share:.0%} {what} in {where}"
 
 
 def last_note(log: DrillLog) -> str:
     """Return the trainee's last note, or ""."""
-    return next((done.deed.what for done in reversed(log.deeds) if done.deed.verb == "note"), "")
+    return next((record.deed.what for record in reversed(log.deeds) if record.deed.verb == "note"), "")
 
 
-def render_postmortem(drill: SavedDrill, card: IncidentSpec) -> str:
+def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
     """Render the post-mortem draft as Markdown."""
-    return "\n".join(_postmortem(drill, card)) + "\n"
+    return "\n".join(_postmortem(drill, spec)) + "\n"
 
 
-def _postmortem(drill: SavedDrill, card: IncidentSpec) -> Iterator[str]:
+def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     log = drill.log
     score = drill.score
     # The same batches that the score counts.
-    struck = [batch for batch in log.batches if batch.struck and batch.violations and not batch.invalid]
+    affected = [batch for batch in log.batches if batch.struck and batch.violations and not batch.invalid]
     date = time.strftime("%Y-%m-%d", time.localtime(drill.at_s))
-    yield f"# Post-mortem: {escape_markdown(card.scenario.title)}"
+    yield f"# Post-mortem: {escape_markdown(spec.scenario.title)}"
     yield f"\nDrill on {date} (level {log.plan.level}, seed {log.plan.seed}).\n"
     yield f"## Summary\n\n{escape_markdown(last_note(log)) or 'TODO: summarize the incident in two sentences.'}\n"
     yield "## Impact\n"
-    where = f"{len(struck)} batch{'' if len(struck) == 1 else 'es'}"
+    where = f"{len(affected)} batch{'' if len(affected) == 1 else 'es'}"
     remediation = " Customer remediation is outstanding." if score.harm.count else ""
     yield f"- {format_violations(score.harm.count)} in {where}.{remediation}"
-    paged = log.alerts[0] if log.alerts else None
+    first_alert = log.alerts[0] if log.alerts else None
     yield (
-        f"- Detected by {escape_markdown(f'{paged.name}: {paged.says}')}.\n"
-        if paged is not None
+        f"- Detected by {escape_markdown(f'{first_alert.name}: {first_alert.says}')}.\n"
+        if first_alert is not None
         else f"- {NO_ALERT.capitalize()}.\n"
     )
     yield "## Timeline\n\n| Time | Event |\n|---|---|"
     yield from (f"| {at_s:.0f} s | {escape_markdown(text)} |" for at_s, text in build_timeline(log))
-    cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {describe_key_signal(card)}"
+    cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {describe_key_signal(spec)}"
     yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
     if score.diagnosis and not score.right:
-        reason = why_not(card, score.diagnosis_id)
+        reason = why_not(spec, score.diagnosis_id)
         aside = f" ({escape_markdown(reason)})" if reason else ""
         yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
     yield "## Response score\n"
     yield from (f"- {part} points" for part in format_points(score).split(" · "))
     yield "\n## Action items\n"
-    yield from (f"- [x] {change}" for change in settings_changed(log, card))
-    yield from (f"- [ ] {escape_markdown(action)}" for action in card.drill.right_actions)
+    yield from (f"- [x] {change}" for change in settings_changed(log, spec))
+    yield from (f"- [ ] {escape_markdown(action)}" for action in spec.drill.right_actions)
     yield "- [ ] TODO: remediate affected customers\n- [ ] TODO: check other services for the same configuration"
-    yield f"\n## Lessons learned\n\n{escape_markdown(' '.join(card.drill.lesson.split()))}"
+    yield f"\n## Lessons learned\n\n{escape_markdown(' '.join(spec.drill.lesson.split()))}"

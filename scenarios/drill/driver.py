@@ -52,10 +52,10 @@ class Driver(Protocol):
     def restart(self, name: str) -> str:
         """Restart a process, killing it first if it is up, and describe the effect. Raise `UsageError` if absent."""
 
-    def inject(self, line: str, answer: Answer) -> str:
+    def inject(self, line: str, on_result: Answer) -> str:
         """Inject an instructor's fault command and describe when it will run.
 
-        The result goes to `answer`. A successful injection is recorded as a remark, which the trainee sees only in
+        The result goes to `on_result`. A successful injection is recorded as a remark, which the trainee sees only in
         the debrief.
         """
 

@@ -77,72 +77,89 @@ class Effects(msgspec.Struct, frozen=True):
     def neutral_settings(self) -> Settings:
         """The settings that alone change neither the violations nor the served share, and that the fix does not use."""
         fix_names = {setting.partition("=")[0] for setting in self.cure}
-        alone = (one for one in self.alone if self.classify(one) is Impact.NONE and self._matches_unmitigated(one))
-        return tuple(one.settings[0] for one in alone if one.settings[0].partition("=")[0] not in fix_names)
+        alone = (
+            measurement
+            for measurement in self.alone
+            if self.classify(measurement) is Impact.NONE and self._matches_unmitigated(measurement)
+        )
+        return tuple(
+            measurement.settings[0]
+            for measurement in alone
+            if measurement.settings[0].partition("=")[0] not in fix_names
+        )
 
-    def _matches_unmitigated(self, one: Measurement) -> bool:
-        least, most = self._noise_range
+    def _matches_unmitigated(self, measurement: Measurement) -> bool:
+        lowest, highest = self._noise_range
         before = self.untouched
         return (
-            one.verdict == before.verdict
-            and least <= one.violations <= most
-            and abs(one.served - before.served) <= SAME
+            measurement.verdict == before.verdict
+            and lowest <= measurement.violations <= highest
+            and abs(measurement.served - before.served) <= SAME
         )
 
     @property
     def _noise_range(self) -> tuple[int, int]:
         """The lowest and highest violation counts of the unmodified broken variant."""
-        untouched = (self.untouched.violations, *self.again)
-        return min(untouched), max(untouched)
+        counts = (self.untouched.violations, *self.again)
+        return min(counts), max(counts)
 
-    def classify(self, one: Measurement) -> Impact:
+    def classify(self, measurement: Measurement) -> Impact:
         """Classify the effect of a single setting."""
-        if one.is_fix:
+        if measurement.is_fix:
             return Impact.FIXES
-        if {*one.settings} & {*self.cure}:
+        if {*measurement.settings} & {*self.cure}:
             return Impact.PART_OF_FIX
-        least, most = self._noise_range
-        if one.violations >= (1 + CHANGED) * max(1, most) or one.served <= (1 - CHANGED) * self.untouched.served:
+        lowest, highest = self._noise_range
+        if (
+            measurement.violations >= (1 + CHANGED) * max(1, highest)
+            or measurement.served <= (1 - CHANGED) * self.untouched.served
+        ):
             return Impact.WORSENS
-        return Impact.MITIGATES if one.violations <= (1 - CHANGED) * max(1, least) else Impact.NONE
+        return Impact.MITIGATES if measurement.violations <= (1 - CHANGED) * max(1, lowest) else Impact.NONE
 
-    def describe_served(self, one: Measurement) -> str:
+    def describe_served(self, measurement: Measurement) -> str:
         """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
-        if self.classify(one) is Impact.NONE or abs(one.served - self.untouched.served) <= SAME:
+        if self.classify(measurement) is Impact.NONE or abs(measurement.served - self.untouched.served) <= SAME:
             return ""
-        return f"{one.served:.0%} served, {self.untouched.served:.0%} unmitigated"
+        return f"{measurement.served:.0%} served, {self.untouched.served:.0%} unmitigated"
 
 
-def served_share(card: IncidentSpec, outcome: Outcome) -> float:
+def served_share(spec: IncidentSpec, outcome: Outcome) -> float:
     """Return a run's completed work relative to the fixed variant, from 0 to 1. A run with ERROR counts as 1."""
-    wanted = card.drill.served
-    if wanted is None or outcome.verdict == "ERROR":
+    served_metric = spec.drill.served
+    if served_metric is None or outcome.verdict == "ERROR":
         return 1.0
-    return round(min(1.0, evaluate_metric(wanted.measure, Records(Path(outcome.run_dir))) / wanted.cured), 3)
+    return round(
+        min(1.0, evaluate_metric(served_metric.measure, Records(Path(outcome.run_dir))) / served_metric.cured), 3
+    )
 
 
-def measure_run(card: IncidentSpec, settings: Settings, outcome: Outcome) -> Measurement:
-    return Measurement(settings, outcome.verdict, outcome.violations.count, served_share(card, outcome))
+def measure_run(spec: IncidentSpec, settings: Settings, outcome: Outcome) -> Measurement:
+    return Measurement(settings, outcome.verdict, outcome.violations.count, served_share(spec, outcome))
 
 
-def fixed_settings(card: IncidentSpec) -> Settings:
+def fixed_settings(spec: IncidentSpec) -> Settings:
     """Return the settings that a trainee would have to change to reach the fixed variant."""
-    return tuple(f"{one.name}={one.canonical}" for one in card.toggle if one.canonical != one.broken and not one.staged)
+    return tuple(
+        f"{setting.name}={setting.canonical}"
+        for setting in spec.toggle
+        if setting.canonical != setting.broken and not setting.staged
+    )
 
 
-def find_minimal_fix(settings: Settings, cures: Callable[[Settings], bool]) -> Settings:
+def find_minimal_fix(settings: Settings, is_fix: Callable[[Settings], bool]) -> Settings:
     """Reduce `settings` to a minimal fix, or return () if they do not fix the incident.
 
     A single sufficient setting is preferred. Otherwise settings are dropped one at a time while the rest still work.
     """
-    if not cures(settings):
+    if not is_fix(settings):
         return ()
     for setting in reversed(settings):
-        if cures((setting,)):
+        if is_fix((setting,)):
             return (setting,)
     for setting in settings:
-        rest = tuple(one for one in settings if one != setting)
-        if rest and cures(rest):
+        rest = tuple(other for other in settings if other != setting)
+        if rest and is_fix(rest):
             settings = rest
     return settings
 
@@ -160,7 +177,7 @@ def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Ef
 
 
 def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
-    """Return the minimal fix from the shipped effects, or nothing if none was measured."""
+    """Return the minimal fix from the shipped effects, or () if none was measured."""
     found = load_effects(None, slug, warn)
     return found.cure if found is not None else ()
 

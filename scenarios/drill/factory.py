@@ -28,30 +28,30 @@ def load_drill_spec(slug: str, seed: int) -> IncidentSpec:
     return faults.build_spec(seed) if slug == faults.LAB else load(slug).card
 
 
-def plan_drill(card: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
+def plan_drill(spec: IncidentSpec, seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a drill. `batches` limits the number of batches; 0 uses the level's default."""
-    if card.slug == faults.LAB:
+    if spec.slug == faults.LAB:
         return faults.plan_lab_drill(seed, level, batches)
-    measured = load_shipped(card.slug)
+    measured = load_shipped(spec.slug)
     return incident_plan.plan_incident_drill(
-        card, load_specs(), seed, level, batches, measured.harmless if measured is not None else ()
+        spec, load_specs(), seed, level, batches, measured.harmless if measured is not None else ()
     )
 
 
 def create_session(
-    card: IncidentSpec,
+    spec: IncidentSpec,
     plan: Plan,
     script: tuple[DrillAction, ...],
     runs: Path,
     scale: float,
     backends: Mapping[str, tuple[str, ...]],
-    tell: Listener,
+    listener: Listener,
 ) -> DrillSession:
-    """Assemble a drill session that announces its events to `tell`. The lab drill ignores `runs` and `backends`."""
-    journal = Journal(tell)
+    """Assemble a drill session that announces its events to `listener`. The lab drill ignores `runs` and `backends`."""
+    journal = Journal(listener)
     driver: Driver
-    if card.slug == faults.LAB:
-        driver = LabDriver(card, plan, scale, journal, LabObserver(), LabAlertMonitor())
+    if spec.slug == faults.LAB:
+        driver = LabDriver(spec, plan, scale, journal, LabObserver(), LabAlertMonitor())
     else:
-        driver = IncidentDriver(card, plan, runs, scale, backends, journal, AlertMonitor(card, scale, journal.page))
-    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, card.drill.hints))
+        driver = IncidentDriver(spec, plan, runs, scale, backends, journal, AlertMonitor(spec, scale, journal.page))
+    return DrillSession(plan, script, scale, journal, driver, Console(journal, driver, spec.drill.hints))

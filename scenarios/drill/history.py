@@ -115,9 +115,9 @@ def write(path: Path, drill: SavedDrill) -> None:
     write_atomically(path, msgspec.json.format(msgspec.json.encode(drill), indent=1) + b"\n")
 
 
-def score_and_save(log: DrillLog, card: IncidentSpec, folder: Path | None, *, blind: bool) -> SavedDrill:
+def score_and_save(log: DrillLog, spec: IncidentSpec, folder: Path | None, *, blind: bool) -> SavedDrill:
     """Score a finished drill, and save it unless `folder` is None."""
-    drill = SavedDrill(FORMAT, time.time(), blind, log, score_drill(log, card.drill))
+    drill = SavedDrill(FORMAT, time.time(), blind, log, score_drill(log, spec.drill))
     if folder is not None:
         save(folder, drill)
     return drill
@@ -172,7 +172,7 @@ def list_resumable(folder: Path | None) -> list[tuple[Path, Checkpoint]]:
     found = [
         (path, drill) for path in paths if not _is_in_progress(path) and (drill := _read_resumable(path)) is not None
     ]
-    return sorted(found, key=lambda one: one[1].at_s)
+    return sorted(found, key=lambda item: item[1].at_s)
 
 
 def find_expired(folder: Path | None, seed: int | None) -> Checkpoint | None:
@@ -183,13 +183,13 @@ def find_expired(folder: Path | None, seed: int | None) -> Checkpoint | None:
         for path in paths
         if _OPEN.search(path.name) and not _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None
     ]
-    over = [
+    expired = [
         drill
         for drill in found
         if drill.rest is not None and drill.resumable_until_s <= time.time() < drill.at_s + DAY_S
     ]
     return max(
-        (drill for drill in over if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None
+        (drill for drill in expired if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None
     )
 
 
@@ -222,10 +222,10 @@ def _is_in_progress(path: Path) -> bool:
 
 def due_s(drills: Sequence[SavedDrill]) -> float:
     """Return when an incident is next due, given its drills in time order. A drill with hints is not a success."""
-    well = 0
+    successes = 0
     for drill in drills:
-        well = well + 1 if drill.succeeded and not drill.score.hints else 0
-    return drills[-1].at_s + WAIT_DAYS[min(max(well - 1, 0), len(WAIT_DAYS) - 1)] * DAY_S
+        successes = successes + 1 if drill.succeeded and not drill.score.hints else 0
+    return drills[-1].at_s + WAIT_DAYS[min(max(successes - 1, 0), len(WAIT_DAYS) - 1)] * DAY_S
 
 
 def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
@@ -234,38 +234,38 @@ def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
     for drill in drills:
         if drill.counts:
             by_slug.setdefault(drill.log.plan.slug, []).append(drill)
-    return {slug: due_s(had) for slug, had in by_slug.items()}
+    return {slug: due_s(past_drills) for slug, past_drills in by_slug.items()}
 
 
-def due_now(cards: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
+def due_now(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
     """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
-    families = {card.slug: card.scenario.family for card in cards}
+    families = {spec.slug: spec.scenario.family for spec in specs}
     last = {drill.log.plan.slug: drill for drill in drills if drill.counts}
     found: dict[str, SavedDrill] = {}
-    for slug, at_s in sorted(all_due_s(drills).items(), key=lambda one: one[1]):
+    for slug, at_s in sorted(all_due_s(drills).items(), key=lambda item: item[1]):
         if at_s <= now_s:
             found.setdefault(families.get(slug, slug), last[slug])
     return [*found.values()][:DUE_MAX]
 
 
 def next_due_incident(
-    cards: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float, draw: int
+    specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float, tie_breaker: int
 ) -> IncidentSpec:
-    """Pick the incident to practise next; `draw` breaks ties.
+    """Pick the incident to practise next; `tie_breaker` breaks ties.
 
     Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
     most overdue.
     """
     drills = [drill for drill in drills if drill.counts]
-    by_slug = {card.slug: [drill for drill in drills if drill.log.plan.slug == card.slug] for card in cards}
-    families = {card.slug: card.scenario.family for card in cards}
-    last = families.get(drills[-1].log.plan.slug, "") if drills else ""
+    by_slug = {spec.slug: [drill for drill in drills if drill.log.plan.slug == spec.slug] for spec in specs}
+    families = {spec.slug: spec.scenario.family for spec in specs}
+    last_family = families.get(drills[-1].log.plan.slug, "") if drills else ""
 
-    def order(card: IncidentSpec) -> tuple[bool, bool, float]:
-        had = by_slug[card.slug]
-        over_s = now_s - due_s(had) if had else 0.0
-        return over_s < 0, families[card.slug] == last, -over_s
+    def order(spec: IncidentSpec) -> tuple[bool, bool, float]:
+        past_drills = by_slug[spec.slug]
+        overdue_s = now_s - due_s(past_drills) if past_drills else 0.0
+        return overdue_s < 0, families[spec.slug] == last_family, -overdue_s
 
-    ordered = sorted(cards, key=order)
-    equals = [card for card in ordered if order(card) == order(ordered[0])]
-    return equals[draw % len(equals)]
+    ordered = sorted(specs, key=order)
+    tied = [spec for spec in ordered if order(spec) == order(ordered[0])]
+    return tied[tie_breaker % len(tied)]

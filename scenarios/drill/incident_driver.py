@@ -2,7 +2,7 @@
 
 Invariants:
 - A live (`hot`) setting changes immediately; any other setting changes with the next batch.
-- A lost run invalidates its batch but does not end the drill.
+- A run that ends without a verdict (`LostRun`) invalidates its batch but does not end the drill.
 """
 
 from __future__ import annotations
@@ -33,12 +33,13 @@ from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunFin
 from scenarios.watch.request import RunOptions, RunRequest
 
 
-def baseline_omissions(card: IncidentSpec) -> tuple[str, ...]:
+def baseline_omissions(spec: IncidentSpec) -> tuple[str, ...]:
     """Return the parts of the incident that a baseline batch runs without.
 
-    Nothing is omitted if the settings alone cause the incident: the baseline then differs only in its settings.
+    Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant
+    (`drill.before` is "cured") and differs only in its settings.
     """
-    return ("faults",) if card.fault or card.drill.before != "cured" else ()
+    return ("faults",) if spec.fault or spec.drill.before != "cured" else ()
 
 
 class IncidentDriver:
@@ -46,7 +47,7 @@ class IncidentDriver:
 
     def __init__(
         self,
-        card: IncidentSpec,
+        spec: IncidentSpec,
         plan: Plan,
         runs: Path,
         scale: float,
@@ -54,7 +55,7 @@ class IncidentDriver:
         journal: Journal,
         monitor: AlertMonitor,
     ) -> None:
-        self._card = card
+        self._spec = spec
         self._plan = plan
         self._runs = runs
         self._scale = scale
@@ -63,7 +64,7 @@ class IncidentDriver:
         self._monitor = monitor
         self._overrides: dict[str, str] = {}  # the settings that the trainee changed
         self._session: RunSession | None = None
-        self._observer = RunObserver(card)
+        self._observer = RunObserver(spec)
         self._run_dir = ""  # of the latest run
         self._now_ns = 0  # the latest clock reading that a run reported
         self._workload_running = False
@@ -76,10 +77,14 @@ class IncidentDriver:
         return nullcontext()
 
     def resume_state(self) -> ResumeState | None:
-        """Return None if the drill uses external servers: their addresses may hold a password and are never saved."""
+        """Return the time scale and the alert baselines, which a resumed drill needs.
+
+        Return None if the drill uses external servers: their addresses may hold a password and are never saved.
+        """
         return None if self._backends else ResumeState(self._scale, self._monitor.baselines)
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
+        """Restore the alert baselines and the trainee's setting changes from a checkpoint."""
         self._monitor.baselines = dict(checkpoint.rest.quiet)
         self._overrides = dict(
             record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == "set"
@@ -89,7 +94,7 @@ class IncidentDriver:
         return self._observer.snapshot(self._now_ns if live else 0)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
-        return replace(observe_run(Path(batch.run_dir), self._card), opened_s=batch.began_s)
+        return replace(observe_run(Path(batch.run_dir), self._spec), opened_s=batch.began_s)
 
     # ---- settings
 
@@ -99,15 +104,16 @@ class IncidentDriver:
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
         """Return a batch's settings without the trainee's changes. Baseline batches may use the fixed variant."""
-        fixed = self._card.drill.before == "cured" and not batch.struck
+        fixed = self._spec.drill.before == "cured" and not batch.struck
         released = dict(
             release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
         )
-        return self._card.variant_settings("canonical" if fixed else "broken") | released
+        return self._spec.variant_settings("canonical" if fixed else "broken") | released
 
     # ---- batches
 
     async def run_batch(self, batch: Batch) -> BatchResult:
+        """Run the incident once. A run without a verdict gives a batch with the verdict ERROR."""
         journal = self._journal
         settings = self._planned_settings(batch) | self._overrides
         try:
@@ -117,7 +123,7 @@ class IncidentDriver:
             return BatchResult(
                 batch.number, batch.struck, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
             )
-        share = await asyncio.to_thread(served_share, self._card, outcome) if batch.struck else 1.0
+        share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.struck else 1.0
         return BatchResult(
             batch.number,
             batch.struck,
@@ -136,9 +142,9 @@ class IncidentDriver:
         files = {
             record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records
         }
-        files |= {*self._card.drill.shown_by}
-        if self._card.window is not None:  # the window names the process whose fault causes the violations
-            files |= {f"{folder}/{self._card.window.process}" for folder in KINDS}
+        files |= {*self._spec.drill.shown_by}
+        if self._spec.window is not None:  # the window names the process whose fault causes the violations
+            files |= {f"{folder}/{self._spec.window.process}" for folder in KINDS}
         return tuple(sorted(files))
 
     @property
@@ -147,7 +153,10 @@ class IncidentDriver:
 
     @property
     def needs_comparison(self) -> bool:
-        """Whether settings changed before the first affected batch ended, so it is no unmitigated reference."""
+        """Whether an extra batch must run to measure the unmitigated impact.
+
+        The first affected batch normally provides that number, unless a setting changed before it ended.
+        """
         affected = self._journal.affected
         if not affected:
             return False
@@ -173,16 +182,16 @@ class IncidentDriver:
 
     def _run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
         assignments = tuple(f"{name}={value}" for name, value in settings.items())
-        omitted = () if batch.struck else baseline_omissions(self._card)
+        omitted = () if batch.struck else baseline_omissions(self._spec)
         return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
 
     async def _run(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
         """Run the incident once. Unless `monitored`, the trainee sees none of its records or alerts."""
         self._journal.batch_began_s = time.monotonic()
         self._monitor.reset()
-        self._observer = RunObserver(self._card)
+        self._observer = RunObserver(self._spec)
         self._awaiting_restart.clear()
-        session = self._session = await RunSession.open(RunRequest(self._card.slug, options, str(self._runs)))
+        session = self._session = await RunSession.open(RunRequest(self._spec.slug, options, str(self._runs)))
         self._run_dir = str(session.run_dir)
         outcome: Outcome | None = None
         baseline = self._journal.current is not None and not self._journal.current.struck
@@ -204,9 +213,10 @@ class IncidentDriver:
     # ---- events of the running batch
 
     def _handle_event(self, event: RunUpdate, *, baseline: bool) -> None:
+        """Route an update of the running batch: a response to an injected fault, a clock reading or new records."""
         if isinstance(event, CommandResponse) and event.request in self._pending_injections:
-            line, answer = self._pending_injections.pop(event.request)
-            answer(f"injected: {event.text}" if event.ok else f"failed: {event.text}")
+            line, on_result = self._pending_injections.pop(event.request)
+            on_result(f"injected: {event.text}" if event.ok else f"failed: {event.text}")
             if event.ok:
                 self._journal.add_remark("inject", line)
         elif isinstance(event, Clock):
@@ -249,20 +259,23 @@ class IncidentDriver:
     # ---- commands
 
     def change_setting(self, setting: str) -> str:
-        """Apply `NAME=VALUE`. Raise `UsageError` if it conflicts with the settings of the first or last batch."""
+        """Apply `NAME=VALUE` and describe when it takes effect.
+
+        Raise `UsageError` if it conflicts with the settings of the first or last batch.
+        """
         name, _, value = setting.partition("=")
         for batch in (self._plan.batches[0], self._plan.batches[-1]):
             settings = self._planned_settings(batch) | self._overrides | {name: value}
-            resolve_settings(self._card, "broken", (f"{other}={now}" for other, now in settings.items()))
+            resolve_settings(self._spec, "broken", (f"{other}={current}" for other, current in settings.items()))
         self._overrides[name] = value
-        hot = next(toggle.hot for toggle in self._card.toggle if toggle.name == name)
-        if hot and self._session is not None:
+        is_live = next(toggle.hot for toggle in self._spec.toggle if toggle.name == name)
+        if is_live and self._session is not None:
             self._session.submit(f"set {name} {value}")
             return "applied immediately"
         return "applies from the next batch"
 
     def restart(self, name: str) -> str:
-        """Restart a process in the running batch. Raise `UsageError` between batches."""
+        """Restart a process in the running batch and describe the effect. Raise `UsageError` between batches."""
         is_up = {process.name: process.up for process in self._observer.snapshot().processes}
         if self._session is None or name not in is_up:
             raise UsageError(
@@ -275,9 +288,13 @@ class IncidentDriver:
             self._session.submit(f"restart {name}")
         return "this batch only"
 
-    def inject(self, line: str, answer: Answer) -> str:
+    def inject(self, line: str, on_result: Answer) -> str:
+        """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.
+
+        The run's response is passed to `on_result` later.
+        """
         if self._session is None or not self._workload_running:
-            self._queued_injections.append((line, answer))
+            self._queued_injections.append((line, on_result))
             return f"queued for the next batch: {line}"
-        self._pending_injections[self._session.submit(line)] = line, answer
+        self._pending_injections[self._session.submit(line)] = line, on_result
         return f"injecting: {line}"

@@ -30,8 +30,8 @@ class Invitation(msgspec.Struct, frozen=True):
 @contextmanager
 def publish_invitation(invitation: Invitation) -> Iterator[None]:
     """Publish the invitation for the duration of the block. Raise `OSError` if a sandbox forbids the socket."""
-    asked = msgspec.structs.asdict(invitation)
-    with named_socket(_NAME.format(uid=os.getuid(), pid=os.getpid(), **asked)):
+    fields = msgspec.structs.asdict(invitation)
+    with named_socket(_NAME.format(uid=os.getuid(), pid=os.getpid(), **fields)):
         yield
 
 
@@ -39,4 +39,4 @@ def list_invitations() -> list[Invitation]:
     """Return this user's open invitations, ordered by pid. Raise `EnvironmentFailed` if they cannot be listed."""
     number = r"(\d+)"
     found = match_named_sockets(_NAME.format(uid=os.getuid(), pid=number, seed=number, level=number, batches=number))
-    return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, one)) for one in found)]
+    return [Invitation(*numbers) for _, *numbers in sorted(tuple(map(int, groups)) for groups in found)]

@@ -55,9 +55,9 @@ _SUMS = ("served", "refused", "dropped")  # counters in the response to a pipeli
 class RunObserver:
     """Accumulates the record lines of one run and summarizes them as a `BatchObservation`."""
 
-    def __init__(self, card: IncidentSpec) -> None:
-        self._known = frozenset(visible_processes(card))
-        self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in card.fault)
+    def __init__(self, spec: IncidentSpec) -> None:
+        self._visible_processes = frozenset(visible_processes(spec))
+        self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in spec.fault)
         self._opened_ns = self._began_ns = self._ended_ns = 0
         self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
@@ -68,15 +68,15 @@ class RunObserver:
         folder, _, name = records.file.removesuffix(".jsonl").partition("/")
         if records.file == "phases.jsonl":
             for line in filter(None, records.lines):
-                self._phase(str(line.get("phase", "")), int(line.get("mono_ns", 0)))
+                self._add_phase(str(line.get("phase", "")), int(line.get("mono_ns", 0)))
         elif records.file == "supervisor.jsonl":
-            self._process_events += [line for line in records.lines if line.get("process") in self._known]
-        elif folder in KINDS and name in self._known:
+            self._process_events += [line for line in records.lines if line.get("process") in self._visible_processes]
+        elif folder in KINDS and name in self._visible_processes:
             for record in (read_record(folder, name, line) for line in records.lines if line):
                 if record.kind not in self._failpoints | _INJECTION_EVENTS:
                     self._add_record(record)
 
-    def _phase(self, phase: str, at_ns: int) -> None:
+    def _add_phase(self, phase: str, at_ns: int) -> None:
         self._opened_ns = self._opened_ns or at_ns
         if phase == "running":
             self._began_ns = self._began_ns or at_ns
@@ -91,8 +91,8 @@ class RunObserver:
         if not steady:
             self._counts[f"{record.process} {verb}"] += 1
         for name in _SUMS:
-            if isinstance(many := field(record.line, name), int) and record.kind == "ok":
-                self._counts[f"{record.process} {name}"] += many
+            if isinstance(count := field(record.line, name), int) and record.kind == "ok":
+                self._counts[f"{record.process} {name}"] += count
         self._times_written.setdefault(record.process, []).append(record.at_ns)
 
     def snapshot(self, now_ns: int = 0) -> BatchObservation:
@@ -111,8 +111,8 @@ class RunObserver:
         states: dict[str, tuple[bool, int]] = {}
         for line in self._process_events:
             if line["event"] in _UP and (not until_ns or line["mono_ns"] <= until_ns):
-                _, known = states.get(line["process"], (False, 0))
-                states[line["process"]] = _UP[line["event"]], line.get("pid") or known
+                _, last_pid = states.get(line["process"], (False, 0))
+                states[line["process"]] = _UP[line["event"]], line.get("pid") or last_pid
         for name, (up, pid) in states.items():
             times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
             longest_ns = max((after - before for before, after in pairwise(times)), default=0)
@@ -120,12 +120,12 @@ class RunObserver:
             yield ObservedProcess(name, up, pid, starts[name], longest_ns / NS if has_log else None)
 
 
-def observe_run(run_dir: Path, card: IncidentSpec) -> BatchObservation:
+def observe_run(run_dir: Path, spec: IncidentSpec) -> BatchObservation:
     """Read the records of a finished run and return what the trainee can observe."""
-    observer = RunObserver(card)
+    observer = RunObserver(spec)
     tail = Tail(run_dir)
-    while news := tail.read_new():
-        for records in news:
+    while batches := tail.read_new():
+        for records in batches:
             observer.add_records(records)
     return observer.snapshot()
 

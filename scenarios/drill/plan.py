@@ -47,7 +47,7 @@ class Level(msgspec.Struct, frozen=True):
         batches: The default maximum number of batches.
         answers: The number of candidate root causes.
         pars: The multiplier for the spec's target times.
-        releases: The maximum number of unrelated releases.
+        releases: The maximum number of releases (setting changes) that are unrelated to the incident.
     """
 
     beat_s: float
@@ -100,32 +100,32 @@ class Plan(msgspec.Struct, frozen=True):
 
 
 def plan_incident_drill(
-    card: IncidentSpec,
+    spec: IncidentSpec,
     others: Iterable[IncidentSpec],
     seed: int,
     level: int,
     batches: int = 0,
     harmless: Sequence[str] = (),
 ) -> Plan:
-    """Plan a drill of the incident `card`.
+    """Plan a drill of the incident `spec`.
 
     The root causes of `others` serve as additional wrong answers. `batches` limits the number of batches; 0 uses the
     level's default. `harmless` lists the settings that releases may change.
     """
-    rng = random.Random(f"{seed}/{card.slug}/{level}")
-    quiet = rng.randint(2, 4)
+    rng = random.Random(f"{seed}/{spec.slug}/{level}")
+    baseline_batches = rng.randint(2, 4)
     rules = LEVELS[level]
-    count = max(batches or rules.batches, quiet + 1)
-    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
-    alike = sorted((other for other in others if other.slug != card.slug), key=lambda other: _distance(card, other))
-    right = Choice.of(card.drill.root_cause)
-    wrong = [Choice.of(diagnosis) for diagnosis in card.drill.diagnosis if not diagnosis.right]
-    wrong += [Choice.of(other.drill.root_cause, f"{other.slug}/") for other in alike]
+    count = max(batches or rules.batches, baseline_batches + 1)
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
+    similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
+    right = Choice.of(spec.drill.root_cause)
+    wrong = [Choice.of(diagnosis) for diagnosis in spec.drill.diagnosis if not diagnosis.right]
+    wrong += [Choice.of(other.drill.root_cause, f"{other.slug}/") for other in similar]
     choices = [right, *wrong[: rules.answers - 2], FALSE_ALARM]
     rng.shuffle(choices)
-    releases = tuple(_releases(card, harmless, quiet, rules.releases, rng))
+    releases = tuple(_releases(spec, harmless, baseline_batches, rules.releases, rng))
     return Plan(
-        card.slug,
+        spec.slug,
         seed,
         level,
         batch_list,
@@ -138,32 +138,33 @@ def plan_incident_drill(
 
 
 def _releases(
-    card: IncidentSpec, harmless: Sequence[str], quiet: int, count: int, rng: random.Random
+    spec: IncidentSpec, harmless: Sequence[str], baseline_batches: int, count: int, rng: random.Random
 ) -> Iterator[Release]:
     """Yield up to `count` releases, each of a different setting, between batch 2 and the first affected batch.
 
-    If a settings change triggers the incident, all releases coincide with that change.
+    A release is a harmless setting change that appears in the change log. If a setting change triggers the incident,
+    all releases coincide with that change.
     """
-    first = quiet + 1 if card.drill.before == "cured" else 2
-    drawn: dict[str, str] = {}
+    first = baseline_batches + 1 if spec.drill.before == "cured" else 2
+    chosen: dict[str, str] = {}
     for setting in rng.sample(sorted(harmless), len(harmless)):
         name = setting.partition("=")[0]
-        if len(drawn) < count and name not in drawn and are_compatible(card, (*drawn.values(), setting)):
-            drawn[name] = setting
-            yield Release(rng.randint(first, quiet + 1), setting)
+        if len(chosen) < count and name not in chosen and are_compatible(spec, (*chosen.values(), setting)):
+            chosen[name] = setting
+            yield Release(rng.randint(first, baseline_batches + 1), setting)
 
 
-def are_compatible(card: IncidentSpec, settings: Iterable[str]) -> bool:
+def are_compatible(spec: IncidentSpec, settings: Iterable[str]) -> bool:
     """Return whether the settings can be combined on top of the broken variant."""
     try:
-        resolve_settings(card, "broken", settings)
+        resolve_settings(spec, "broken", settings)
     except UsageError:
         return False
     return True
 
 
-def _distance(card: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
+def _distance(spec: IncidentSpec, other: IncidentSpec) -> tuple[bool, bool, int]:
     """Return a sort key that puts similar incidents first, since their root causes are the most plausible."""
-    head = card.scenario
-    theirs = other.scenario
-    return head.mechanism != theirs.mechanism, head.family != theirs.family, abs(head.n - theirs.n)
+    info = spec.scenario
+    other_info = other.scenario
+    return info.mechanism != other_info.mechanism, info.family != other_info.family, abs(info.n - other_info.n)

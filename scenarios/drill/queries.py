@@ -45,9 +45,9 @@ def split_command(text: str) -> tuple[str, str]:
 
 def run_query(
     text: str,
-    card: IncidentSpec,
+    spec: IncidentSpec,
     plan: Plan,
-    toggles: Mapping[str, str],
+    settings: Mapping[str, str],
     batch: BatchObservation | None,
     changes: Sequence[Change] = (),
 ) -> list[str] | None:
@@ -58,12 +58,12 @@ def run_query(
             return HELP.splitlines()
         case "settings":
             return [
-                f"  {toggle.name}={toggles[toggle.name]}  ({', '.join(toggle.values)})  {toggle.help}"
-                for toggle in card.toggle
-                if not toggle.staged
+                f"  {setting.name}={settings[setting.name]}  ({', '.join(setting.values)})  {setting.help}"
+                for setting in spec.toggle
+                if not setting.staged
             ]
         case "changes":
-            return [f"  {one.at_s:6.0f} s  {one.who}  {one.text}" for one in changes] or ["  no changes"]
+            return [f"  {change.at_s:6.0f} s  {change.who}  {change.text}" for change in changes] or ["  no changes"]
         case "answers":
             return [f"  {letter}  {answer}" for letter, answer in zip("ABCDEFGH", plan.answers, strict=False)]
         case "pin" if rest:
@@ -75,8 +75,8 @@ def run_query(
         case "pin" if batch is not None:
             return [f"  {' '.join(batch.files)}"]
         case "log" if batch is not None:
-            name, _, wanted = rest.partition(" ")
-            return _format_matches(batch, wanted, require_log(name, batch))
+            name, _, pattern = rest.partition(" ")
+            return _format_matches(batch, pattern, require_log(name, batch))
         case "find" if batch is not None:
             return _format_matches(batch, rest)
     return None
@@ -90,18 +90,18 @@ def require_log(name: str, batch: BatchObservation) -> str:
     return name
 
 
-def _format_matches(batch: BatchObservation, wanted: str, process: str = "") -> list[str]:
-    """Format the last `LINES_MAX` log lines that contain `wanted`."""
-    found = batch.matching(wanted, process)
+def _format_matches(batch: BatchObservation, pattern: str, process: str = "") -> list[str]:
+    """Format the last `LINES_MAX` log lines that contain `pattern`."""
+    found = batch.matching(pattern, process)
     more = [f"  … {len(found) - LINES_MAX} earlier lines omitted"] if len(found) > LINES_MAX else []
     if not found:
         silent = not batch.matching(process=process)
-        return [f"  {process} logged nothing in this batch" if silent else f"  no lines match {wanted!r}"]
+        return [f"  {process} logged nothing in this batch" if silent else f"  no lines match {pattern!r}"]
     return [*more, *(f"  {batch.at_s(line):6.2f} s  {line.process:<10} {line.text}" for line in found[-LINES_MAX:])]
 
 
 def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
-    for seen in processes:
-        silence = "no log" if seen.silence_s is None else f"longest log gap {seen.silence_s:.1f} s"
-        again = f", started {seen.starts} times" if seen.starts > 1 else ""
-        yield f"  {seen.name:<10} {'up' if seen.up else 'down':<5} pid {seen.pid:<8} {silence}{again}"
+    for process in processes:
+        silence = "no log" if process.silence_s is None else f"longest log gap {process.silence_s:.1f} s"
+        restarts = f", started {process.starts} times" if process.starts > 1 else ""
+        yield f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {silence}{restarts}"

@@ -19,9 +19,9 @@ from scenarios.drill.actions import DrillAction, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
 
-CLEAN_IN_A_ROW = 2
+CLEAN_IN_A_ROW = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3
-IMPACT_MAX = 2.0
+IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
 SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
 # Maximum points per part.
 MAX_POINTS = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
@@ -42,6 +42,7 @@ class BatchResult(msgspec.Struct, frozen=True):
 
     Attributes:
         struck: The incident affected the batch; false for a baseline batch.
+        toggles: The settings that the batch ran with.
         shown_by: Prefixes of the log files that show the root cause.
         served: The completed work relative to the fixed variant, from 0 to 1.
         busy: The host was overloaded, so the result is invalid whatever the verdict.
@@ -97,7 +98,14 @@ def describe_batch(batch: BatchResult) -> str:
 
 
 class ActionRecord(msgspec.Struct, frozen=True):
-    """A performed action with its time and result. `since_s` is when it took effect, if that was later."""
+    """A performed action.
+
+    Attributes:
+        at_s: When it was performed, in seconds since the drill started.
+        deed: The action.
+        effect: Its result, as shown to the trainee.
+        since_s: When it took effect, if that was later.
+    """
 
     at_s: float
     deed: DrillAction
@@ -125,7 +133,12 @@ class Remark(msgspec.Struct, frozen=True):
 
 
 class DrillLog(msgspec.Struct, frozen=True):
-    """Everything that a drill is scored on. `untouched` is the violation count of an unmitigated affected batch."""
+    """Everything that a drill is scored on.
+
+    Attributes:
+        deeds: The trainee's actions.
+        untouched: The violation count of an affected batch with no mitigation applied.
+    """
 
     plan: Plan
     batches: tuple[BatchResult, ...]
@@ -139,7 +152,7 @@ class DrillLog(msgspec.Struct, frozen=True):
     def lasted_s(self) -> float:
         """The time of the last recorded event."""
         event_times = (
-            *(done.at_s for done in self.deeds),
+            *(record.at_s for record in self.deeds),
             *(alert.at_s for alert in self.alerts),
             *(remark.at_s for remark in self.remarks),
         )
@@ -185,6 +198,7 @@ class Score(msgspec.Struct, frozen=True):
     """The graded result of a drill.
 
     Attributes:
+        harm: The customer impact.
         right: Whether the last diagnosis was correct.
         unscored: Why the score is not valid; empty if it is.
         hints: The number of requested hints; each deducts `HINT_COST` from the total.
@@ -206,64 +220,70 @@ class Score(msgspec.Struct, frozen=True):
             force_setattr(self, "diagnosis_id", self.diagnosis)
 
 
-def last_diagnosis(deeds: Sequence[ActionRecord]) -> ActionRecord | None:
+def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
     """Return the diagnosis that counts: the last one given."""
-    return next((done for done in reversed(deeds) if done.deed.verb == "diagnose"), None)
+    return next((record for record in reversed(actions) if record.deed.verb == "diagnose"), None)
 
 
 def score_drill(log: DrillLog, drill: Drill) -> Score:
     """Grade a drill against the target times of its incident spec."""
-    counted = [batch for batch in log.batches if not batch.invalid]
-    struck = [batch for batch in counted if batch.struck]
+    valid = [batch for batch in log.batches if not batch.invalid]
+    affected = [batch for batch in valid if batch.struck]
     page_s = log.alerts[0].at_s if log.alerts else None
-    since_s = recovered_since(struck)
-    last = last_diagnosis(log.deeds)
-    right = last is not None and last.deed.answer_id == log.plan.right_id
-    times = _times(log, page_s, _recovered_at(log, struck), last.at_s if last and right else None)
-    late = preventable_batches(log, drill)
-    harm = _customer_impact(log, struck, late)
-    shown_by = tuple({file for batch in struck for file in batch.shown_by})
+    since_s = recovered_since(affected)
+    diagnosis = last_diagnosis(log.deeds)
+    correct = diagnosis is not None and diagnosis.deed.answer_id == log.plan.right_id
+    times = _times(log, page_s, _recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
+    preventable = preventable_batches(log, drill)
+    impact = _customer_impact(log, affected, preventable)
+    evidence_files = tuple({file for batch in affected for file in batch.shown_by})
     shares = {
         # No points if the drill ended unrecovered before any batch was preventable.
-        "harm": 1 - min(1.0, harm.share) if late or since_s is not None else 0.0,
+        "harm": 1 - min(1.0, impact.share) if preventable or since_s is not None else 0.0,
         "recovered": _score_for_time(times.recover, 4 * drill.par_recover_s * log.pars),
-        "diagnosis": float(right),
-        "evidence": float(any(done.deed.verb == "pin" and done.deed.what.startswith(shown_by) for done in log.deeds)),
+        "diagnosis": float(correct),
+        "evidence": float(
+            any(record.deed.verb == "pin" and record.deed.what.startswith(evidence_files) for record in log.deeds)
+        ),
         "taken": _score_for_time(times.take, drill.par_detect_s * log.pars),
     }
     parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
-    hints = sum(done.deed.verb == "hint" for done in log.deeds)
+    hints = sum(record.deed.verb == "hint" for record in log.deeds)
     return Score(
         total=max(0, round(sum(parts.values())) - HINT_COST * hints),
         parts={name: round(part, 1) for name, part in parts.items()},
         times=times,
-        harm=harm,
-        diagnosis=last.deed.what if last else "",
-        right=right,
+        harm=impact,
+        diagnosis=diagnosis.deed.what if diagnosis else "",
+        right=correct,
         recovered=since_s is not None,
-        unscored=_unscored_reason(log, struck),
+        unscored=_unscored_reason(log, affected),
         hints=hints,
-        diagnosis_id=last.deed.answer_id if last else "",
+        diagnosis_id=diagnosis.deed.answer_id if diagnosis else "",
     )
 
 
-def recovered_since(struck: Sequence[BatchResult]) -> float | None:
+def recovered_since(affected: Sequence[BatchResult]) -> float | None:
     """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
-    clean = _final_clean_streak(struck)
+    clean = _final_clean_streak(affected)
     return clean[0].began_s if len(clean) >= CLEAN_IN_A_ROW else None
 
 
-def _final_clean_streak(struck: Sequence[BatchResult]) -> list[BatchResult]:
-    return [*takewhile(lambda batch: batch.clean, reversed(struck))][::-1]
+def _final_clean_streak(affected: Sequence[BatchResult]) -> list[BatchResult]:
+    return [*takewhile(lambda batch: batch.clean, reversed(affected))][::-1]
 
 
-def _recovered_at(log: DrillLog, struck: Sequence[BatchResult]) -> float | None:
-    """Return the time of recovery: the last setting change up to the streak's first clean batch, else its start."""
-    if recovered_since(struck) is None:
+def _recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | None:
+    """Return when the service recovered, or None if it did not.
+
+    That is the last setting change before the first batch of the final clean streak ended. Without such a change, it is
+    the start of that batch.
+    """
+    if recovered_since(affected) is None:
         return None
-    first = _final_clean_streak(struck)[0]
+    first = _final_clean_streak(affected)[0]
     return max(
-        (done.at_s for done in log.deeds if done.deed.verb == "set" and done.at_s <= first.ended_s),
+        (record.at_s for record in log.deeds if record.deed.verb == "set" and record.at_s <= first.ended_s),
         default=first.began_s,
     )
 
@@ -271,11 +291,11 @@ def _recovered_at(log: DrillLog, struck: Sequence[BatchResult]) -> float | None:
 def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
     if page_s is None:
         return ResponseTimes()
-    taken = next((done.at_s for done in log.deeds if done.deed.verb == "take"), None)
+    acked_s = next((record.at_s for record in log.deeds if record.deed.verb == "take"), None)
     return ResponseTimes(
         page=round(page_s, 1),
-        take=_seconds_since(taken, page_s),
-        diagnose=_seconds_since(diagnosed_s, page_s if taken is None else taken),
+        take=_seconds_since(acked_s, page_s),
+        diagnose=_seconds_since(diagnosed_s, page_s if acked_s is None else acked_s),
         recover=_seconds_since(recovered_s, page_s),
     )
 
@@ -290,23 +310,26 @@ def preventable_batches(log: DrillLog, drill: Drill) -> list[BatchResult]:
     return [batch for batch in log.batches if batch.struck and not batch.invalid and batch.began_s >= from_s]
 
 
-def _customer_impact(log: DrillLog, struck: Sequence[BatchResult], late: Sequence[BatchResult]) -> CustomerImpact:
+def _customer_impact(
+    log: DrillLog, affected: Sequence[BatchResult], preventable: Sequence[BatchResult]
+) -> CustomerImpact:
     """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
-    shares = [max(min(IMPACT_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in late]
-    count = sum(batch.violations for batch in struck)
+    shares = [max(min(IMPACT_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in preventable]
+    count = sum(batch.violations for batch in affected)
     return CustomerImpact(count, log.untouched, round(sum(shares) / len(shares), 3) if shares else 0.0)
 
 
-def _score_for_time(took_s: float | None, target_s: float) -> float:
+def _score_for_time(elapsed_s: float | None, target_s: float) -> float:
     """Return 1 up to the target time, and 0.5 less for each doubling beyond it."""
-    if took_s is None:
+    if elapsed_s is None:
         return 0.0
-    return 1.0 if took_s <= target_s else max(0.0, 1 - log2(took_s / target_s) / 2)
+    return 1.0 if elapsed_s <= target_s else max(0.0, 1 - log2(elapsed_s / target_s) / 2)
 
 
-def _unscored_reason(log: DrillLog, struck: Sequence[BatchResult]) -> str:
-    strained = sum(batch.invalid for batch in log.batches)
-    none_counts = not struck and any(batch.struck for batch in log.batches)
-    if none_counts or strained > len(log.batches) * INVALID_SHARE_MAX:
-        return f"the host was overloaded ({strained} of {len(log.batches)} batches had no valid result)"
-    return "" if struck else "the drill ended before the incident started"
+def _unscored_reason(log: DrillLog, affected: Sequence[BatchResult]) -> str:
+    """Return why the drill has no valid score, or "" if it has one."""
+    invalid_count = sum(batch.invalid for batch in log.batches)
+    all_affected_invalid = not affected and any(batch.struck for batch in log.batches)
+    if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
+        return f"the host was overloaded ({invalid_count} of {len(log.batches)} batches had no valid result)"
+    return "" if affected else "the drill ended before the incident started"

@@ -18,22 +18,22 @@ SEEDS = 2**32
 
 
 def pick_incident(
-    cards: Sequence[IncidentSpec], seed: int, drills: Sequence[SavedDrill] = (), now_s: float = 0.0
+    specs: Sequence[IncidentSpec], seed: int, drills: Sequence[SavedDrill] = (), now_s: float = 0.0
 ) -> IncidentSpec:
     """Pick an incident from the seed. Incidents that are due for practice according to `drills` come first."""
-    return next_due_incident(cards, drills, now_s, crc32(str(seed).encode()))
+    return next_due_incident(specs, drills, now_s, crc32(str(seed).encode()))
 
 
-def seed_for(slug: str, cards: Sequence[IncidentSpec], first: int) -> int:
-    """Return the first seed, counting from `first`, that picks the incident `slug` from `cards`."""
-    return next(seed % SEEDS for seed in count(first) if pick_incident(cards, seed % SEEDS).slug == slug)
+def seed_for(slug: str, specs: Sequence[IncidentSpec], first: int) -> int:
+    """Return the first seed, counting from `first`, that picks the incident `slug` from `specs`."""
+    return next(seed % SEEDS for seed in count(first) if pick_incident(specs, seed % SEEDS).slug == slug)
 
 
-def filter_by_family(cards: Sequence[IncidentSpec], words: str) -> list[IncidentSpec]:
-    """Return the incidents of the one family whose name contains `words`. Raise `UsageError` if not exactly one."""
-    families = dict.fromkeys(card.scenario.family for card in cards)
-    meant = [family for family in families if words.strip() and words.strip().lower() in family.lower()]
-    if len(meant) != 1:
-        found = f"{words!r} matches {len(meant)} families" if meant else f"unknown family {words!r}"
+def filter_by_family(specs: Sequence[IncidentSpec], query: str) -> list[IncidentSpec]:
+    """Return the incidents of the one family whose name contains `query`. Raise `UsageError` if not exactly one."""
+    families = dict.fromkeys(spec.scenario.family for spec in specs)
+    matches = [family for family in families if query.strip() and query.strip().lower() in family.lower()]
+    if len(matches) != 1:
+        found = f"{query!r} matches {len(matches)} families" if matches else f"unknown family {query!r}"
         raise UsageError(f"--family: {found} (choose from: {'; '.join(families)})")
-    return [card for card in cards if card.scenario.family == meant[0]]
+    return [spec for spec in specs if spec.scenario.family == matches[0]]

@@ -75,28 +75,28 @@ class DrillSession:
                 self._journal.announce(f"drill finished; {COMPARISON}")
             return self.log(await self._driver.unmitigated_violations())
 
-    def resume(self, before: ClaimedCheckpoint) -> None:
+    def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore an interrupted drill. The batch that was running at the interruption will run again."""
-        observations = [self._driver.load_observation(batch) for batch in before.log.batches]
-        self._journal.restore(before.log, self._plan, observations)
+        observations = [self._driver.load_observation(batch) for batch in checkpoint.log.batches]
+        self._journal.restore(checkpoint.log, self._plan, observations)
         self._console.resume()
-        self._driver.resume(before)
+        self._driver.resume(checkpoint)
 
     def resume_state(self) -> ResumeState | None:
         """Return what another process needs, besides the log, to resume the drill; None if it cannot be resumed."""
         return self._driver.resume_state() if self.interactive else None
 
-    def log(self, untouched: int | None = None) -> DrillLog:
-        """Return the log so far. `untouched` is the unmitigated violation count; it defaults to the worst batch's."""
+    def log(self, unmitigated: int | None = None) -> DrillLog:
+        """Return the log so far. `unmitigated` is the unmitigated violation count; it defaults to the worst batch's."""
         journal = self._journal
-        if untouched is None:
-            untouched = max((batch.violations for batch in journal.affected), default=0)
+        if unmitigated is None:
+            unmitigated = max((batch.violations for batch in journal.affected), default=0)
         return DrillLog(
             self._plan,
             tuple(journal.batches),
             tuple(journal.actions),
             tuple(journal.alerts),
-            untouched,
+            unmitigated,
             LEVELS[self._plan.level].pars * self._scale,
             tuple(journal.remarks),
         )
@@ -164,21 +164,21 @@ class DrillSession:
 
     # ---- commands of the trainee and the instructor
 
-    def perform(self, deed: DrillAction) -> str:
+    def perform(self, action: DrillAction) -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
-        return self._console.perform(deed)
+        return self._console.perform(action)
 
     def add_remark(self, kind: str, text: str) -> None:
         """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
         self._journal.add_remark(kind, text)
 
-    def inject(self, line: str, answer: Answer) -> str:
-        """Inject an instructor's fault command and describe when it will run. The result goes to `answer`."""
-        return self._driver.inject(line, answer)
+    def inject(self, line: str, on_result: Answer) -> str:
+        """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
+        return self._driver.inject(line, on_result)
 
-    def set_hold(self, until_told: bool) -> None:
+    def set_hold(self, hold: bool) -> None:
         """Hold the next batch (True) or release it (False)."""
-        if until_told:
+        if hold:
             self._released.clear()
         else:
             self._released.set()

@@ -20,39 +20,39 @@ from scenarios.records import HAND
 
 
 class ClockFaults:
-    """Tracks the active skews. `tell(process, skew_ms)` sends an offset; `skewed` receives the acknowledgement."""
+    """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset; `skewed` receives the acknowledgement."""
 
-    def __init__(self, log: FaultLog, tell: Callable[[str, float], None], later: Later) -> None:
+    def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], later: Later) -> None:
         self._log = log
-        self._send_skew = tell
+        self._send_skew = send_skew
         self._later = later
         self._active_steps: dict[str, list[Step]] = {}
-        self._by_hand: list[Step] = []
+        self._manual_steps: list[Step] = []
         # Process -> (total skew sent, step, whether the step begins or ends).
         self._unconfirmed: dict[str, list[tuple[float, Step, bool]]] = {}
 
-    def execute(self, command: Command, adopt: Callable[..., Step], have_clocks: Container[str]) -> str:
+    def execute(self, command: Command, create_step: Callable[..., Step], skewable: Container[str]) -> str:
         """Execute and describe a manual `skew`; return "" for other commands. Raise `UsageError` for a bad target."""
         if not isinstance(command, Skew):
             return ""
         for name in command.targets:
-            if name not in have_clocks:
+            if name not in skewable:
                 raise UsageError(
                     f"cannot skew {name}: only the incident's running application processes have an adjustable clock"
                 )
         skew_ms = command.skew_us / 1_000
         ms = command.for_us / 1_000 if command.for_us else None
         fault = Fault(do="skew", target=" ".join(command.targets), on=HAND, skew_ms=skew_ms)
-        step = adopt(fault, ms=ms, skew_ms=skew_ms)
-        self._by_hand.append(step)
+        step = create_step(fault, ms=ms, skew_ms=skew_ms)
+        self._manual_steps.append(step)
         self.begin(step, command.targets)
         return f"skew {fault.target} {write_duration(command.skew_us)}"
 
     def heal(self, targets: tuple[str, ...]) -> str:
         """End the manual skews of `targets`, or all, and describe that; "" if there are none. Spec faults continue."""
-        over = [step for step in self._by_hand if not targets or {*targets} & {*step.fault.target.split()}]
-        active = [step for step in over if any(step in steps for steps in self._active_steps.values())]
-        self._by_hand = [step for step in self._by_hand if step not in over]
+        matching = [step for step in self._manual_steps if not targets or {*targets} & {*step.fault.target.split()}]
+        active = [step for step in matching if any(step in steps for steps in self._active_steps.values())]
+        self._manual_steps = [step for step in self._manual_steps if step not in matching]
         for step in active:
             self._end(step)
         return f"heal {', '.join(step.fault.target for step in active)}" if active else ""

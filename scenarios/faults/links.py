@@ -35,9 +35,9 @@ class LinkInjector(Protocol):
 class LinkFaults:
     """Tracks the active link faults of a run and keeps all injectors up to date."""
 
-    def __init__(self, log: FaultLog, edges: Iterable[LinkInjector], later: Later) -> None:
+    def __init__(self, log: FaultLog, injectors: Iterable[LinkInjector], later: Later) -> None:
         self._log = log
-        self._edges = tuple(edges)
+        self._injectors = tuple(injectors)
         self._later = later
         self._active: dict[Step, ActiveLinkFault] = {}
         self._resets: Counter[Pair] = Counter()
@@ -48,7 +48,7 @@ class LinkFaults:
     @property
     def pairs(self) -> frozenset[Pair]:
         """Every link that supports faults."""
-        return frozenset(pair for edge in self._edges for pair in edge.pairs)
+        return frozenset(pair for injector in self._injectors for pair in injector.pairs)
 
     @property
     def rules(self) -> dict[Pair, LinkRule]:
@@ -57,41 +57,42 @@ class LinkFaults:
 
     def resync(self, name: str) -> None:
         """Resend the current rules if the process that has just connected is a restarted injector."""
-        for edge in self._edges:
-            if edge.name == name and self._version:
-                edge.apply(self._version, self._rules_of(edge))
+        for injector in self._injectors:
+            if injector.name == name and self._version:
+                injector.apply(self._version, self._rules_of(injector))
 
-    def _rules_of(self, edge: LinkInjector) -> dict[Pair, LinkRule]:
-        return {pair: rule for pair, rule in self.rules.items() if pair in edge.pairs}
+    def _rules_of(self, injector: LinkInjector) -> dict[Pair, LinkRule]:
+        return {pair: rule for pair, rule in self.rules.items() if pair in injector.pairs}
 
     def begin(self, step: Step, pairs: frozenset[Pair]) -> None:
+        """Start a step on the links `pairs`, and send the new rules to the affected injectors."""
         if step.fault.do == "reset":
             self._resets.update(pairs)
         if step.has_end:
             self._active[step] = _active_fault(step, pairs)
-        self._log.begin(step, [edge.name for edge in self._edges if edge.pairs & pairs])
+        self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
         self._apply(step, pairs, lands=True)
 
     def _apply(self, step: Step, pairs: frozenset[Pair], *, lands: bool) -> None:
         self._version += 1
-        affected = [edge for edge in self._edges if edge.pairs & pairs]
+        affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
             self._confirm(step, "", now_ns() // 1_000, lands=lands)
-        for edge in affected:
-            self._unconfirmed.setdefault(edge.name, []).append((self._version, step, lands))
-            edge.apply(self._version, self._rules_of(edge))
+        for injector in affected:
+            self._unconfirmed.setdefault(injector.name, []).append((self._version, step, lands))
+            injector.apply(self._version, self._rules_of(injector))
 
-    def applied(self, edge: str, version: int, at_us: int) -> None:
+    def applied(self, injector: str, version: int, at_us: int) -> None:
         """Handle an injector's acknowledgement of all rule versions up to `version`."""
-        pending = self._unconfirmed.get(edge, [])
-        self._unconfirmed[edge] = [entry for entry in pending if entry[0] > version]
-        for _, step, lands in (entry for entry in pending if entry[0] <= version):
-            self._confirm(step, edge, at_us, lands=lands)
+        pending = self._unconfirmed.get(injector, [])
+        self._unconfirmed[injector] = [entry for entry in pending if entry[0] > version]
+        for _, step, starts in (entry for entry in pending if entry[0] <= version):
+            self._confirm(step, injector, at_us, lands=starts)
 
-    def _confirm(self, step: Step, edge: str, at_us: int, *, lands: bool) -> None:
+    def _confirm(self, step: Step, injector: str, at_us: int, *, lands: bool) -> None:
         if not lands:
-            self._log.ended(step, edge, at_us)
-        elif self._log.landed(step, edge, at_us) and step.undone_after_ms is not None:
+            self._log.ended(step, injector, at_us)
+        elif self._log.landed(step, injector, at_us) and step.undone_after_ms is not None:
             self._later(step.undone_after_ms, lambda: self._undo(step))
 
     def _undo(self, step: Step) -> None:

@@ -1,6 +1,7 @@
 """Fault steps and their log, `faults.jsonl`: one line when a step has landed on all targets, and one when it ends.
 
-A step is one fault of a run. It has landed once its targets confirm that it is in effect.
+A step is one fault of a run. It has landed once its targets confirm that it is in effect. The logged phases are
+"chosen" (the user approved the step), "landed", "hit" (a repeating step occurred once more) and "ended".
 
 Invariants:
 - The log records what happened, not what was requested: a step that never landed is absent.
@@ -60,11 +61,11 @@ class Step(msgspec.Struct, frozen=True, eq=False):
         return None if self.fault.do in RESPONSE_VERBS else self.ms
 
 
-def build_steps(faults: Iterable[Fault], toggles: Mapping[str, str], scale: float) -> tuple[Step, ...]:
+def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[Step, ...]:
     """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
 
     def length(text: str | float) -> float:
-        return duration_ms(text, toggles, scale)
+        return duration_ms(text, settings, scale)
 
     return tuple(
         Step(
@@ -79,7 +80,7 @@ def build_steps(faults: Iterable[Fault], toggles: Mapping[str, str], scale: floa
             fault.skew_ms * scale,
         )
         for index, fault in enumerate(faults)
-        if condition_holds(fault.when, toggles)
+        if condition_holds(fault.when, settings)
     )
 
 
@@ -150,7 +151,7 @@ class FaultLog:
         """Log that the user approved one of the spec's steps when prompted."""
         self._write(step, "chosen", now_ns() // 1_000)
 
-    def _write(self, step: Step, phase: str, at_us: int, **more: Any) -> None:
+    def _write(self, step: Step, phase: str, at_us: int, **fields: Any) -> None:
         fault = step.fault
         number = max(step.index, MANUAL_INDEX)
         line = {
@@ -161,7 +162,7 @@ class FaultLog:
             "on": fault.on or "time",
             "ms": step.ms,
         }
-        self._file.write({**line, **more, "mono_ns": at_us * 1_000})
+        self._file.write({**line, **fields, "mono_ns": at_us * 1_000})
 
 
 def comparable_log(records: Records, scale: float = 1.0) -> list[dict[str, Any]]:

@@ -28,24 +28,26 @@ _STATE_WORDS = {"up": "is running", "paused": "is paused", "gone": "is down"}
 class ManualFaults:
     """Dispatches manual commands to the process, link and clock fault handlers.
 
-    `own` names the spec's application processes, whose clocks can be skewed. `order(process, message)` sends a control
-    message, and `turn(setting, value)` changes a live setting.
+    Args:
+        app_processes: The spec's application processes, whose clocks can be skewed.
+        send: Sends a control message to a process.
+        change_setting: Changes a live setting, given its name and value.
     """
 
     def __init__(
         self,
         timeline: Timeline,
         links: ManualLinkFaults,
-        own: Container[str],
-        order: Callable[[str, control.RunnerMessage], None],
-        turn: Callable[[str, str], None],
+        app_processes: Container[str],
+        send: Callable[[str, control.RunnerMessage], None],
+        change_setting: Callable[[str, str], None],
     ) -> None:
         self._timeline = timeline
         self._processes = timeline.processes
         self._links = links
-        self._app_processes = own
-        self._send = order
-        self._change_setting = turn
+        self._app_processes = app_processes
+        self._send = send
+        self._change_setting = change_setting
 
     def execute(self, command: Command) -> str:
         """Execute a command and describe it. Raise `UsageError` if an incident run does not support it now."""
@@ -125,7 +127,7 @@ class ManualFaults:
         """End the manual link and clock faults of the targets, and resume any paused targets."""
         if command.ids:
             raise UsageError("faults in an incident run have no IDs: use heal all, or heal PROCESS")
-        done = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
+        results = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
         states = sorted(self._processes.states.items())
         paused = [
             name for name, state in states if state == "paused" and (not command.targets or name in command.targets)
@@ -133,10 +135,10 @@ class ManualFaults:
         for name in paused:
             self._processes.heal(name)
         if paused:
-            done.append(f"heal {' '.join(paused)}")
-        if not any(done):
+            results.append(f"heal {' '.join(paused)}")
+        if not any(results):
             raise UsageError("nothing to heal: no process is paused and no manual fault is active")
-        return "; ".join(filter(None, done))
+        return "; ".join(filter(None, results))
 
     def _arm(self, command: Arm) -> str:
         name = command.process

@@ -22,7 +22,7 @@ from scenarios.records.outcome import fault_name
 
 LINKS_LISTED_MAX = 4  # how many supported links an error message lists
 
-Adopt = Callable[..., Step]
+CreateStep = Callable[..., Step]
 
 
 class _LinkFaultRequest(msgspec.Struct, frozen=True):
@@ -42,28 +42,31 @@ class _LinkFaultRequest(msgspec.Struct, frozen=True):
 class ManualLinkFaults:
     """Converts link commands to steps, and remembers the steps for `heal`.
 
-    `adopt` creates a numbered step, and `members` resolves a name or role to processes. `streams` are the links that
-    carry byte streams and so cannot lose messages. `calls` are the (client, server) links that have an RPC proxy.
+    Args:
+        create_step: Creates a numbered step for a manual fault.
+        members: Resolves a name or role to processes.
+        streams: The links that carry byte streams and so cannot lose messages.
+        calls: The (client, server) links that have an RPC proxy.
     """
 
     def __init__(
         self,
-        edges: LinkFaults,
-        adopt: Adopt,
+        link_faults: LinkFaults,
+        create_step: CreateStep,
         members: Callable[[str], Iterable[str]],
         streams: frozenset[Pair],
         calls: frozenset[Pair],
     ) -> None:
-        self._edges = edges
-        self._adopt = adopt
+        self._link_faults = link_faults
+        self._create_step = create_step
         self._calls = calls
         self._members = members
         self._streams = streams
-        self._begun: list[tuple[Step, frozenset[Pair]]] = []
+        self._active: list[tuple[Step, frozenset[Pair]]] = []
 
     def _breakable_links_hint(self) -> str:
         """List the first few links of this run that support faults, as a suffix for an error message."""
-        links = sorted({tuple(sorted(pair)) for pair in self._edges.pairs})
+        links = sorted({tuple(sorted(pair)) for pair in self._link_faults.pairs})
         listed = [" | ".join(link) for link in links[:LINKS_LISTED_MAX]]
         return (
             f"; supported links: {', '.join(listed)}{', …' if len(links) > LINKS_LISTED_MAX else ''}" if listed else ""
@@ -75,13 +78,13 @@ class ManualLinkFaults:
         if request is None:
             return ""
         described = f"{fault_name(request.do).replace('_', '-')} {request.target}"
-        if request.pairs.isdisjoint(self._edges.pairs):
+        if request.pairs.isdisjoint(self._link_faults.pairs):
             raise UsageError(f"{described}: none of these links supports faults{self._breakable_links_hint()}")
-        if request.chance and request.pairs & self._edges.pairs & self._streams:
+        if request.chance and request.pairs & self._link_faults.pairs & self._streams:
             raise UsageError(f"{described}: a byte stream cannot lose messages; use partition or latency")
         step = self._step(request)
-        self._begun.append((step, request.pairs))
-        self._edges.begin(step, request.pairs)
+        self._active.append((step, request.pairs))
+        self._link_faults.begin(step, request.pairs)
         return described
 
     def _request_of(self, command: Command) -> _LinkFaultRequest | None:
@@ -122,10 +125,10 @@ class ManualLinkFaults:
             return self._links_of(links.source)
         return crossing_pairs(Sides((links.source, links.target), one_way=True), self._members)
 
-    def _links_of(self, words: Iterable[str]) -> frozenset[Pair]:
+    def _links_of(self, targets: Iterable[str]) -> frozenset[Pair]:
         """Return every link from or to the named processes."""
-        names = {name for word in words for name in self._members(word)}
-        return frozenset(pair for pair in self._edges.pairs if names & {*pair})
+        names = {name for target in targets for name in self._members(target)}
+        return frozenset(pair for pair in self._link_faults.pairs if names & {*pair})
 
     def _step(self, request: _LinkFaultRequest) -> Step:
         fault = Fault(
@@ -137,14 +140,14 @@ class ManualLinkFaults:
             where=request.where,
         )
         ms = request.for_us / 1_000 if request.for_us else None
-        return self._adopt(fault, ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000)
+        return self._create_step(fault, ms=ms, delay_ms=request.delay_us / 1_000, jitter_ms=request.jitter_us / 1_000)
 
     def heal(self, targets: tuple[str, ...]) -> str:
         """End the manual faults on links of `targets`, or all, and describe that; "" if there are none."""
-        names = {name for word in targets for name in self._members(word)}
-        over = [step for step, pairs in self._begun if not names or any(names & {*pair} for pair in pairs)]
-        healed = [step for step in over if self._edges.end(step)]
-        self._begun = [(step, pairs) for step, pairs in self._begun if step not in over]
+        names = {name for target in targets for name in self._members(target)}
+        matching = [step for step, pairs in self._active if not names or any(names & {*pair} for pair in pairs)]
+        healed = [step for step in matching if self._link_faults.end(step)]
+        self._active = [(step, pairs) for step, pairs in self._active if step not in matching]
         return f"heal {', '.join(step.fault.target for step in healed)}" if healed else ""
 
 

@@ -38,8 +38,8 @@ class ProcessFaults:
         self.states: dict[str, State] = {}  # every process that the kernel has reported on
         self._requested: dict[str, list[Step]] = {}  # process -> steps that the kernel has not yet confirmed
         self._pauses: dict[str, list[Step]] = {}  # process -> active pauses
-        self._waking: set[str] = set()  # SIGCONT sent but not yet confirmed
-        self._healed: set[str] = set()  # those of `_waking` that the user resumed from a pause of the spec
+        self._resuming: set[str] = set()  # SIGCONT sent but not yet confirmed
+        self._healed: set[str] = set()  # those of `_resuming` that the user resumed from a pause of the spec
         self._keeping_down: dict[str, list[Step]] = {}  # process -> kill steps that end when it restarts
 
     def begin(self, step: Step, names: Iterable[str], *, by_itself: bool = False) -> None:
@@ -53,7 +53,7 @@ class ProcessFaults:
             if step.fault.do == "restart":
                 if not self._restart(name):
                     self._requested[name].remove(step)
-            elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._waking:
+            elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._resuming:
                 self.stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
             elif step.fault.do in _ENDS and self.states.get(name) == "gone":
                 self._take_requested(name, step.fault.do)
@@ -77,7 +77,7 @@ class ProcessFaults:
         if step not in held:
             return
         if len(held) == 1:
-            self._wake(name)
+            self._send_sigcont(name)
         else:
             held.remove(step)
             self._log.ended(step, name, now_ns() // 1_000)
@@ -86,10 +86,10 @@ class ProcessFaults:
         """Resume a process at the user's request. This is logged as a manual action unless the pause was manual."""
         if not any(step.is_manual for step in self._pauses.get(name, ())):
             self._healed.add(name)
-        self._wake(name)
+        self._send_sigcont(name)
 
-    def _wake(self, name: str) -> None:
-        self._waking.add(name)
+    def _send_sigcont(self, name: str) -> None:
+        self._resuming.add(name)
         self._send(name, signal.SIGCONT)
 
     def continued(self, name: str, at_us: int) -> None:
@@ -99,7 +99,7 @@ class ProcessFaults:
         self._end_pauses(name, at_us)
 
     def _end_pauses(self, name: str, at_us: int) -> None:
-        self._waking.discard(name)
+        self._resuming.discard(name)
         self._healed.discard(name)
         for step in self._pauses.pop(name, []):
             self._log.ended(step, name, at_us)

@@ -37,7 +37,7 @@ def _itself(word: str) -> tuple[str, ...]:
     return (word,)
 
 
-def _do_nothing(process: str, order: object) -> None:
+def _do_nothing(process: str, message: object) -> None:
     """Serve as the default actuator for timelines without skew or failpoint steps."""
 
 
@@ -51,7 +51,13 @@ def _trigger_of_step(step: Step) -> tuple[object, ...]:
 class Actuators(msgspec.Struct, frozen=True):
     """The callbacks through which a timeline acts on a run.
 
-    `members` resolves a name or role (`kv.leader`) to its current processes, and raises `UsageError` if there are none.
+    Attributes:
+        send: Sends a signal to a process.
+        restart: Starts a process again. Returns False if it is still running.
+        edges: The link injectors.
+        members: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
+        skew: Sends a process its wall clock offset in milliseconds.
+        arm: Arms a failpoint in a process.
     """
 
     send: Callable[[str, signal.Signals], None]
@@ -71,9 +77,9 @@ class Timeline:
     """
 
     def __init__(
-        self, faults: tuple[Fault, ...], toggles: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators
+        self, faults: tuple[Fault, ...], settings: Mapping[str, str], scale: float, file: LineFile, actuators: Actuators
     ) -> None:
-        self._steps = build_steps(faults, toggles, scale)
+        self._steps = build_steps(faults, settings, scale)
         self._by_index = {step.index: step for step in self._steps}
         self._members = actuators.members
         self.arm_process = actuators.arm
@@ -92,8 +98,8 @@ class Timeline:
         self._prompted: set[Step] = set()
         self._approved: set[Step] = set()
 
-    def create_manual_step(self, fault: Fault, **numbers: Any) -> Step:
-        """Create and register a step for a manual fault. `numbers` overrides fields of `Step`."""
+    def create_manual_step(self, fault: Fault, **overrides: Any) -> Step:
+        """Create and register a step for a manual fault. `overrides` overrides fields of `Step`."""
         self._manual_count += 1
         blank: dict[str, Any] = {
             "on": None,
@@ -103,7 +109,7 @@ class Timeline:
             "delay_ms": 0.0,
             "jitter_ms": 0.0,
         }
-        step = Step(MANUAL_INDEX - self._manual_count, fault, **{**blank, **numbers})
+        step = Step(MANUAL_INDEX - self._manual_count, fault, **{**blank, **overrides})
         self._by_index[step.index] = step
         return step
 
@@ -152,6 +158,7 @@ class Timeline:
         return [arm for arm in arms if arm is not None]
 
     def _arm(self, step: Step) -> Arm | None:
+        """Build the `Arm` message for the remaining hits of a failpoint step, or None if there is nothing to arm."""
         assert step.on is not None
         fault = step.fault
         nth = step.fault.nth
@@ -196,10 +203,11 @@ class Timeline:
             self._begin(step)
 
     def _begin(self, step: Step) -> None:
+        """Start a step that is due, or first ask the user about it and the steps that start with it."""
         if self._closed or step in self._prompted:
             return
         if self.ask is not None and self._needs_decision(step):
-            together = tuple(one for one in self._steps if _trigger_of_step(one) == _trigger_of_step(step))
+            together = tuple(other for other in self._steps if _trigger_of_step(other) == _trigger_of_step(step))
             self._prompted.update(together)
             self.ask(together, "")
         else:
@@ -246,15 +254,18 @@ class Timeline:
 
     # ---- reports from link injectors
 
-    def applied(self, edge: str, version: int) -> None:
-        self.links.applied(edge, version, now_ns() // 1_000)
+    def applied(self, injector: str, version: int) -> None:
+        """Handle a link injector's acknowledgement of a rules version."""
+        self.links.applied(injector, version, now_ns() // 1_000)
 
     def on_response_fault(self, index: int, value: str) -> None:
         """Log that a proxy dropped or held a response for step `index`."""
         step = self._by_index[index]
         self.log.hit(step, value, now_ns() // 1_000)
         self._hits[index, value] += 1
-        if step.fault.on == HAND and all(self._hits[index, one] >= step.fault.hits for one in values_of(step.fault)):
+        if step.fault.on == HAND and all(
+            self._hits[index, selected] >= step.fault.hits for selected in values_of(step.fault)
+        ):
             self.links.end(step)  # all requested hits have occurred
 
     # ---- timers and shutdown
@@ -265,17 +276,17 @@ class Timeline:
             timer.cancel()
         self.log.close(now_ns() // 1_000)
 
-    def later(self, ms: float, do: Callable[[], None]) -> None:
-        """Call `do` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
+    def later(self, ms: float, callback: Callable[[], None]) -> None:
+        """Call `callback` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
         due_ns = now_ns() + round(ms * 1e6)
 
         def now() -> None:
             self._timers.discard(timer)
             left_ms = (due_ns - now_ns()) / 1e6
             if left_ms > EARLY_MS:  # the run was frozen in the meantime
-                self.later(left_ms, do)
+                self.later(left_ms, callback)
             else:
-                do()
+                callback()
 
         if not self._closed:
             timer = asyncio.get_running_loop().call_later(ms / 1_000, now)

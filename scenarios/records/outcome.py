@@ -97,6 +97,7 @@ class Outcome(msgspec.Struct, frozen=True):
     """The result of a run.
 
     Attributes:
+        toggles: The settings at the start of the run.
         coverage: Whether each of the oracle's conditions was met, by stored key.
         why: The reason for an ERROR verdict; otherwise empty.
         by_hand: The user's manual actions during the run.

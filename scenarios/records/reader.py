@@ -102,7 +102,7 @@ class Pause(msgspec.Struct, frozen=True):
 
 
 class Asked(msgspec.Struct, frozen=True):
-    """The outcome of each of a client's intents, with the history line that shows it.
+    """The outcome of each of a client's intents (logical operations), with the history line that shows it.
 
     Attributes:
         told: Intents that succeeded.
@@ -191,6 +191,7 @@ class Records:
         return lines
 
     def ledgers(self) -> list[str]:
+        """Return the names of the processes that wrote a ledger."""
         return self.writers("ledger")
 
     def writers(self, folder: str) -> list[str]:
@@ -242,16 +243,16 @@ class Records:
     def last_words(self, process: str, which: int = 0) -> Line | None:
         """Return a process's last trace event before its SIGKILL number `which` (from 0), or None if there is none."""
         deaths = self.deaths(process, killed=True)
-        said = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
-        return said[-1] if said else None
+        events = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
+        return events[-1] if events else None
 
     def stranded(self, server: str, client: str, kind: str) -> list[Line]:
         """Return the `kind` ledger lines that a server wrote last before an exit, and that got no client response."""
         ledger = self.ledger(server)
-        silent = {line["index"] for line in self.history(client) if line["type"] == "info"}
-        lives = ([line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.deaths(server))
-        last = [max(life, key=lambda line: line["seq"]) for life in lives if life]
-        return [line for line in last if line["kind"] == kind and line["request"] in silent]
+        unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}
+        incarnations = ([line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.deaths(server))
+        last = [max(incarnation, key=lambda line: line["seq"]) for incarnation in incarnations if incarnation]
+        return [line for line in last if line["kind"] == kind and line["request"] in unanswered]
 
     def _document(self, name: str, kind: type[T]) -> T:
         try:
@@ -284,24 +285,35 @@ class Records:
 
 
 def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> Asked:
-    """Classify the `wanted` intents of a client that retries each until a response or over `silences_max` timeouts."""
-    told: dict[str, Line] = {}
+    """Classify each of the `wanted` intents by its outcome in the client's history.
+
+    An intent is one logical operation. The client retries it until it gets a response or has had more than
+    `silences_max` timeouts.
+    """
+    succeeded: dict[str, Line] = {}
     refused: dict[str, Line] = {}
-    silences: dict[str, list[Line]] = {}
+    timeouts: dict[str, list[Line]] = {}
     intents: dict[int, str] = {}
     for line in history:
         # A completion may hold only an error; its intent is then that of the request with the same index.
         intent = intents.setdefault(line["index"], line["value"].get("intent", ""))
         if line["type"] == "ok":
-            told[intent] = line
+            succeeded[intent] = line
         elif line["type"] == "fail" and line["value"].get("status") not in (None, IN_PROGRESS):
             refused[intent] = line
         elif line["type"] == "info":
-            silences.setdefault(intent, []).append(line)
-    answered = told.keys() | refused.keys()
-    given_up = {of: lines[-1] for of, lines in silences.items() if of not in answered and len(lines) > silences_max}
+            timeouts.setdefault(intent, []).append(line)
+    answered = succeeded.keys() | refused.keys()
+    given_up = {
+        intent_id: lines[-1]
+        for intent_id, lines in timeouts.items()
+        if intent_id not in answered and len(lines) > silences_max
+    }
     return Asked(
-        told, refused, given_up, tuple(of for of in dict.fromkeys(wanted) if of not in answered | given_up.keys())
+        succeeded,
+        refused,
+        given_up,
+        tuple(intent_id for intent_id in dict.fromkeys(wanted) if intent_id not in answered | given_up.keys()),
     )
 
 

@@ -24,28 +24,28 @@ _RUN_DIR_NAME = re.compile(r"\d{8}-\d{6}\.\d{3}-[a-z0-9-]+-(broken|canonical)(-c
 def in_use(run_dir: Path) -> Iterator[None]:
     """Protect a run directory from pruning for the duration of the block. Do nothing if it cannot be opened."""
     try:
-        held = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        descriptor = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError:
         yield
         return
     try:
-        fcntl.flock(held, fcntl.LOCK_SH)
+        fcntl.flock(descriptor, fcntl.LOCK_SH)
         yield
     finally:
-        os.close(held)
+        os.close(descriptor)
 
 
 def prune(runs: Path, kept_max: int = KEPT_MAX, kept_bytes_max: int = KEPT_BYTES_MAX) -> list[Path]:
     """Delete the run directories beyond the newest `kept_max` or `kept_bytes_max`, and return their paths."""
     count = 0
     size = 0
-    gone = []
+    removed = []
     for run_dir in sorted(_run_dirs(runs), key=lambda path: path.name, reverse=True):
         count = count + 1
         size = size + _size(run_dir)
         if (count > kept_max or size > kept_bytes_max) and _remove(run_dir):
-            gone.append(run_dir)
-    return gone
+            removed.append(run_dir)
+    return removed
 
 
 def _run_dirs(runs: Path) -> list[Path]:
@@ -69,14 +69,14 @@ def _size(run_dir: Path) -> int:
 def _remove(run_dir: Path) -> bool:
     """Delete a run directory. Return False if it is in use or cannot be deleted."""
     try:
-        held = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        descriptor = os.open(run_dir, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     except OSError:
         return False
     try:
-        fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         shutil.rmtree(run_dir, ignore_errors=True)
     except BlockingIOError:
         return False
     finally:
-        os.close(held)
+        os.close(descriptor)
     return not run_dir.exists()

@@ -24,7 +24,7 @@ from scenarios.run.servers import check_packages, substitute_program
 Urls = Mapping[str, tuple[str, ...]]
 
 
-def probe_external_servers(card: IncidentSpec, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
+def probe_external_servers(spec: IncidentSpec, urls: Urls, runs: Iterable[Mapping[str, str]], scale: float) -> float:
     """Check the servers for runs with these settings, and return the time scale that the runs must use.
 
     etcd grants leases in whole seconds and has a minimum TTL. With a shorter lease in the incident, a lock would
@@ -34,12 +34,12 @@ def probe_external_servers(card: IncidentSpec, urls: Urls, runs: Iterable[Mappin
     the connection.
     """
     runs = list(runs)
-    for toggles in runs:
-        check_external_servers(card, toggles, urls)
+    for settings in runs:
+        check_external_servers(spec, settings, urls)
     used = {
         name: backend
-        for toggles in runs
-        for name, backend in needed_backends(card.backend, toggles).items()
+        for settings in runs
+        for name, backend in needed_backends(spec.backend, settings).items()
         if name in urls
     }
     check_packages(used, urls)
@@ -52,14 +52,14 @@ def probe_external_servers(card: IncidentSpec, urls: Urls, runs: Iterable[Mappin
     for name, finding in found.items():
         if finding.refused:
             raise EnvironmentFailed(f"--backend {name}: {finding.refused}")
-    least_ms = {
+    min_ttl_ms = {
         name: found[name].least_ms if name in found else 0 for name, backend in used.items() if backend.kind == "etcd"
     }
     return max(
         (
-            _scale_for_leases(card.backend[name], toggles, scale, least_ms[name])
-            for name in least_ms
-            for toggles in runs
+            _scale_for_leases(spec.backend[name], settings, scale, min_ttl_ms[name])
+            for name in min_ttl_ms
+            for settings in runs
         ),
         default=scale,
     )
@@ -72,62 +72,62 @@ def _servers_needed(backend: Backend) -> int:
     return backend.count if backend.replicate else backend.count // 2 + 1
 
 
-def _scale_for_leases(backend: Backend, toggles: Mapping[str, str], scale: float, least_ms: int) -> float:
-    asked_ms = lease_ms(options(backend, toggles)) * scale
-    return scale * max(1_000 * math.ceil(asked_ms / 1_000), least_ms) / asked_ms if asked_ms else scale
+def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: float, min_ttl_ms: int) -> float:
+    requested_ms = lease_ms(options(backend, settings)) * scale
+    return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
 
-def check_servers_can_freeze(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> None:
+def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` for servers that a manual run cannot freeze: their leases and TTLs would keep expiring."""
-    for name, backend in needed_backends(card.backend, toggles).items():
+    for name, backend in needed_backends(spec.backend, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
                 f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; "
-                "omit the option"
+                "omit --backend"
             )
 
 
-def check_external_servers(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> None:
+def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> None:
     """Raise `UsageError` if a run with these settings needs something that the given servers do not support."""
     for name, given in urls.items():
-        program = substitute_program(card.backend[name], given)
-        if feature := next(_unsupported_features(card, toggles, name, program), ""):
+        program = substitute_program(spec.backend[name], given)
+        if feature := next(_unsupported_features(spec, settings, name, program), ""):
             required = (
                 "the built-in Raft cluster"
                 if program
-                else f"servers that the run starts{_substitute_hint(card, toggles, name)}"
+                else f"servers that the run starts{_substitute_hint(spec, settings, name)}"
             )
             raise UsageError(f"--backend {name}: {feature} requires {required}")
 
 
-def _unsupported_features(card: IncidentSpec, toggles: Mapping[str, str], name: str, program: str) -> Iterator[str]:
-    backend = card.backend[name]
+def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: str, program: str) -> Iterator[str]:
+    backend = spec.backend[name]
     if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
-        yield f"{card.slug} configures {', '.join(settings)}, which"
+        yield f"{spec.slug} configures {', '.join(settings)}, which"
     for setting in backend.own_only:
-        if condition_holds(setting, toggles):
+        if condition_holds(setting, values):
             yield setting
-    for i, fault in enumerate(card.fault):
+    for i, fault in enumerate(spec.fault):
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in PEERS)
         if not possible and _acts_within(fault, name, server_names(name, backend)):
-            yield f"fault[{i}] of {card.slug} ({fault.do})"
+            yield f"fault[{i}] of {spec.slug} ({fault.do})"
 
 
-def _substitute_hint(card: IncidentSpec, toggles: Mapping[str, str], name: str) -> str:
+def _substitute_hint(spec: IncidentSpec, settings: Mapping[str, str], name: str) -> str:
     """Suggest the substitute programs that would support this run."""
     programs = [
         program
-        for program in INSTALLED_PROGRAMS.get(card.backend[name].kind, ())
-        if not why_unusable(card, toggles, {name: (program,)})
+        for program in INSTALLED_PROGRAMS.get(spec.backend[name].kind, ())
+        if not why_unusable(spec, settings, {name: (program,)})
     ]
     return "".join(f" (try --backend {name}={program})" for program in programs)
 
 
-def why_unusable(card: IncidentSpec, toggles: Mapping[str, str], urls: Urls) -> str:
+def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) -> str:
     """Return why the given servers cannot support a run with these settings, or "" if they can."""
     try:
-        check_external_servers(card, toggles, urls)
+        check_external_servers(spec, settings, urls)
     except UsageError as error:
         return str(error)
     return ""
@@ -142,5 +142,5 @@ def _acts_within(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
     if fault.do not in LINK_VERBS:
         return not {*members(fault.target)}.isdisjoint(servers)
     sides = read_sides(fault.target)
-    assert sides is not None, "a card that was checked"
+    assert sides is not None, "the spec was validated"
     return any(a in servers and b in servers for a, b in crossing_pairs(sides, members))

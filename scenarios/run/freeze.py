@@ -48,34 +48,34 @@ class RunFreezer:
     """The freeze state of a run, and the open question of a manual run.
 
     Args:
-        asked: None for a run that cannot be frozen.
-        obey: Executes an operator's command line.
-        tell: Records a phase change: `tell(phase, **fields)`.
+        options: None for a run that cannot be frozen.
+        execute: Executes an operator's command line.
+        record_phase: Records a phase change: `record_phase(phase, **fields)`.
     """
 
     def __init__(
         self,
-        asked: FreezeOptions | None,
+        options: FreezeOptions | None,
         timeline: Timeline,
         processes: Processes,
         servers: Servers,
-        obey: Callable[[str], str],
-        tell: Callable[..., None],
+        execute: Callable[[str], str],
+        record_phase: Callable[..., None],
     ) -> None:
-        self.clock = asked.clock if asked is not None else ""
-        self._time = LabClockWriter(self.clock)
-        self._by_hand = asked is not None and asked.by_hand
+        self.clock = options.clock if options is not None else ""
+        self._clock_writer = LabClockWriter(self.clock)
+        self._asks_operator = options is not None and options.by_hand
         self._freeze_requested = False  # an operator requested the freeze, as opposed to a question
-        self._answers = list(asked.answers) if asked is not None and asked.answers is not None else None
+        self._answers = list(options.answers) if options is not None and options.answers is not None else None
         self._timeline = timeline
         self._processes = processes
         self._servers = servers
-        self._execute = obey
-        self._record_phase = tell
+        self._execute = execute
+        self._record_phase = record_phase
         # A fault that moves from one process to the next is decided once: identity -> (target, whether it is injected).
         self._decided_by_kind: dict[tuple[str, str, str], tuple[str, bool]] = {}
         self._steps: list[tuple[Step, str]] = []  # the open question: each step and the process stopped at it, or ""
-        self._since_ns = 0  # machine time at which the freeze began; 0 while running
+        self._frozen_since_ns = 0  # machine time at which the freeze began; 0 while running
         self._tasks: asyncio.TaskGroup
         self._servers_stopped = asyncio.Event()  # set once the servers have frozen their own timers
         self._answer_timeout: asyncio.TimerHandle | None = None
@@ -85,14 +85,14 @@ class RunFreezer:
         if not self.clock:
             return
         self._tasks = tasks
-        install_clock(self._time)
-        self._processes.use_clock(self._time)
-        if self._by_hand:
+        install_clock(self._clock_writer)
+        self._processes.use_clock(self._clock_writer)
+        if self._asks_operator:
             self._timeline.ask = self.ask
 
     def frozen_ns(self) -> int:
         """Return how long the current freeze has lasted, or 0."""
-        return time.monotonic_ns() - self._since_ns if self._since_ns else 0
+        return time.monotonic_ns() - self._frozen_since_ns if self._frozen_since_ns else 0
 
     @property
     def has_question(self) -> bool:
@@ -118,11 +118,11 @@ class RunFreezer:
             return
         if first:
             self._freeze()
-        asks = [
+        pending_faults = [
             {"do": step.fault.do, "target": step.fault.target, "ms": step.ms, "why": step.fault.why}
             for step, _ in self._steps
         ]
-        self._record_phase("stands", asks=asks)
+        self._record_phase("stands", asks=pending_faults)
 
     def handles(self, text: str) -> bool:
         """Return whether a client's line is for `answer`: a question is open, or the line is a freeze or a resume."""
@@ -131,9 +131,9 @@ class RunFreezer:
     def _set_frozen(self, *, frozen: bool) -> str:
         """Freeze or resume on an operator's request. This decides no fault and is not recorded."""
         self._freeze_requested = frozen
-        if frozen and not self._since_ns:
+        if frozen and not self._frozen_since_ns:
             self._freeze()
-        elif not frozen and self._since_ns and self._answer_timeout is not None:
+        elif not frozen and self._frozen_since_ns and self._answer_timeout is not None:
             self._answer_timeout.cancel()
             self._answer_timeout = None
             self._tasks.create_task(self._resume_on_request())
@@ -145,8 +145,8 @@ class RunFreezer:
             self._freeze()
 
     def _freeze(self) -> None:
-        self._since_ns = time.monotonic_ns()
-        self._time.set_speed(0, now_us())  # stop the clock before any process
+        self._frozen_since_ns = time.monotonic_ns()
+        self._clock_writer.set_speed(0, now_us())  # stop the clock before any process
         states = self._timeline.processes.states.items()
         self._processes.freeze(
             [name for name, state in states if state == "up" and name not in self._servers.never_frozen]
@@ -170,7 +170,10 @@ class RunFreezer:
         self.answer(self._answers.pop(0) if self._answers else NO_FAULT)
 
     def answer(self, text: str) -> str:
-        """Apply an operator's answer and return the response. On `UsageError`, the question stays open."""
+        """Apply an operator's answer to the open question and return the response.
+
+        The answer is `AS_PLANNED`, `NO_FAULT` or a fault command. On `UsageError`, the question stays open.
+        """
         if text in (FREEZE, RESUME):
             return self._set_frozen(frozen=text == FREEZE)
         response = text
@@ -190,8 +193,9 @@ class RunFreezer:
         self._tasks.create_task(self._resume_after_answer(text))
         return response
 
-    def _decide(self, steps: tuple[Step, ...], happens: bool, process: str = "") -> None:
-        if not happens:
+    def _decide(self, steps: tuple[Step, ...], inject: bool, process: str = "") -> None:
+        """Approve the steps if `inject` is true, and skip them otherwise."""
+        if not inject:
             self._timeline.skip_steps(steps)
             return
         for step in steps:
@@ -201,14 +205,15 @@ class RunFreezer:
     async def _resume_after_answer(self, text: str) -> None:
         await self._resume(lambda: self._record_phase("goes on", answer=text))
 
-    async def _resume(self, tell: Callable[[], None] = lambda: None) -> None:
+    async def _resume(self, record_phase: Callable[[], None] = lambda: None) -> None:
+        """Restart the servers, the clock and the processes. `record_phase` runs just before the processes resume."""
         await self._processes.wait_until_frozen()
-        if self._since_ns:
+        if self._frozen_since_ns:
             await self._servers_stopped.wait()
             await self._servers.resume()
-            self._since_ns = 0
-            self._time.set_speed(REAL_TIME_SPEED, now_us())
-        tell()
+            self._frozen_since_ns = 0
+            self._clock_writer.set_speed(REAL_TIME_SPEED, now_us())
+        record_phase()
         self._processes.resume(self._timeline.processes.pending_pauses)
 
 

@@ -70,45 +70,45 @@ class Orchestrator:
     Args:
         supervisor, faults, phases: The record files of the same names.
         failpoints: The failpoints that an operator may arm.
-        asked: Enables freezing. None for a run that cannot be frozen.
+        freeze_options: Enables freezing. None for a run that cannot be frozen.
         waits: Whether to hold the workload until a client sends `GO`.
     """
 
     def __init__(
         self,
-        card: IncidentSpec,
+        spec: IncidentSpec,
         params: Params,
         workload: Any,
-        place: RunEnvironment,
+        environment: RunEnvironment,
         supervisor: LineFile,
         faults: LineFile,
         phases: LineFile,
         failpoints: tuple[str, ...] = (),
-        asked: FreezeOptions | None = None,
+        freeze_options: FreezeOptions | None = None,
         *,
         waits: bool = False,
     ) -> None:
-        self._card = card
+        self._spec = spec
         self._params = params
-        self._toggles = dict(params.toggles)
+        self._settings = dict(params.toggles)
         self._workload = workload
-        self._place = place
+        self._environment = environment
         self._started: set[str] = set()
         self._ready: set[str] = set()
         self._armed: set[str] = set()
         self._done: set[str] = set()
-        self._waits = waits
+        self._awaiting_go = waits
         self._workload_started = False
         self._ending = False
         self._ended_ns = 0
         self._unexpected_exits: list[UnexpectedExit] = []
-        self._failed = ""
+        self._failure = ""
         self._task: asyncio.Task[Any] | None = None
         self._state_changed = asyncio.Event()
         self._processes = Processes(
-            place.work, place.records / "log", supervisor, self._handle_message, self._report, self._fail
+            environment.work, environment.records / "log", supervisor, self._handle_message, self._report, self._fail
         )
-        edges: tuple[LinkInjector, ...] = (*place.proxies.edges(self._processes.send), *place.servers.edges)
+        edges: tuple[LinkInjector, ...] = (*environment.proxies.edges(self._processes.send), *environment.servers.edges)
         actuators = Actuators(
             self._processes.signal,
             self._restart,
@@ -117,21 +117,28 @@ class Orchestrator:
             lambda name, ms: self._processes.send(name, control.Skew(ms)),
             self._processes.send,
         )
-        self._timeline = Timeline(card.fault, params.toggles, params.scale, faults, actuators)
-        self._restarts = ServerRestarts(place.servers.restarts_ms(params.scale), self._restart, self._timeline.later)
+        self._timeline = Timeline(spec.fault, params.toggles, params.scale, faults, actuators)
+        self._restarts = ServerRestarts(
+            environment.servers.restarts_ms(params.scale), self._restart, self._timeline.later
+        )
         links = ManualLinkFaults(
             self._timeline.links,
             self._timeline.create_manual_step,
             self._resolve_target,
-            place.proxies.streams,
-            place.proxies.calls,
+            environment.proxies.streams,
+            environment.proxies.calls,
         )
-        self._by_hand = ManualFaults(
-            self._timeline, links, {proc.name for proc in card.proc}, self._processes.send, self._change_toggle
+        self._manual_faults = ManualFaults(
+            self._timeline, links, {proc.name for proc in spec.proc}, self._processes.send, self._change_setting
         )
         self._phases = phases
         self.freezer = RunFreezer(
-            asked, self._timeline, self._processes, place.servers, self._execute_manual, self._record_phase
+            freeze_options,
+            self._timeline,
+            self._processes,
+            environment.servers,
+            self._execute_manual,
+            self._record_phase,
         )
         self._failpoints = failpoints
 
@@ -161,10 +168,10 @@ class Orchestrator:
             self._ended_ns = now_ns()
             self._record_phase("ending", done=not self._unfinished_clients())
             clean = await self._processes.close()
-            self._place.servers.close()
-        if self._failed == ZYGOTE_GONE:
+            self._environment.servers.close()
+        if self._failure == ZYGOTE_GONE:
             return f"{ZYGOTE_GONE}: {self._processes.zygote_end}"
-        return self._failed or ("" if clean else "a process did not exit at the end of the run")
+        return self._failure or ("" if clean else "a process did not exit at the end of the run")
 
     @property
     def unexpected_exits(self) -> tuple[UnexpectedExit, ...]:
@@ -196,14 +203,15 @@ class Orchestrator:
         self._fail(context["message"] if error is None else traceback.format_exception_only(error)[-1].strip())
 
     async def _run_phases(self, tasks: asyncio.TaskGroup) -> None:
+        """Start the proxies, servers and processes, arm the failpoints, and run the workload to its end."""
         self.freezer.begin(tasks)
         self._record_phase("servers")
-        for name in self._place.proxies.names:  # first, because one server may be a client of another
-            self._start_process(name, APP, self._place.proxies.args(name))
+        for name in self._environment.proxies.names:  # first, because one server may be a client of another
+            self._start_process(name, APP, self._environment.proxies.args(name))
         await self._wait_until_empty(lambda: self._started - self._ready, "is not ready")
         await self._open_servers(tasks)
         self._record_phase("processes")
-        first = [proc for proc in self._card.proc if not proc.start_on]
+        first = [proc for proc in self._spec.proc if not proc.start_on]
         # Start clients last, because they connect immediately.
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
             for proc in group:
@@ -223,13 +231,14 @@ class Orchestrator:
         await self._until_done()
 
     def _arm(self, name: str) -> list[control.Arm]:
+        """Send a process its failpoint faults, and return the messages sent."""
         arms = self._timeline.arms(name)
         for arm in arms:
             self._processes.send(name, arm)
         return arms
 
     async def _open_servers(self, tasks: asyncio.TaskGroup) -> None:
-        servers = self._place.servers
+        servers = self._environment.servers
         for edge in servers.edges:
             edge.begin(tasks, self._edge_applied, self._fail)
         await servers.open()
@@ -240,32 +249,32 @@ class Orchestrator:
         await self._wait_until_empty(lambda: {*servers.names} - self._ready, "is not responding")
 
     async def _wait_for_server(self, name: str) -> None:
-        await self._place.servers.wait_until_serving(name)
+        await self._environment.servers.wait_until_serving(name)
         self._ready.add(name)
         self._state_changed.set()
 
     def _launch(self, name: str) -> None:
-        servers = self._place.servers
-        launch = servers.launch(name, self._place.proxies.urls(name, {**servers.urls, **servers.peers}))
+        servers = self._environment.servers
+        launch = servers.launch(name, self._environment.proxies.urls(name, {**servers.urls, **servers.peers}))
         self._processes.start(name, launch.entry, launch.payload)
 
     def _start(self, proc: Proc) -> None:
-        self._start_process(proc.name, proc.module, arguments(proc, self._toggles, self._workload, self._params.scale))
+        self._start_process(proc.name, proc.module, arguments(proc, self._settings, self._workload, self._params.scale))
 
     def _start_process(self, name: str, app: str, args: dict[str, Any]) -> None:
-        place = self._place
+        environment = self._environment
         start = control.Start(
             name=name,
             app=app,
             args=args,
-            toggles=self._toggles,
+            toggles=self._settings,
             seed=zlib.crc32(f"{self._params.seed}/{name}".encode()),
             control=self._processes.control_path,
-            records=str(place.records),
-            work=str(place.work),
-            backends=place.proxies.urls(name, place.servers.urls),
-            key_prefix=f"faultline:{place.records.name}:",
-            routes=place.proxies.routes(name),
+            records=str(environment.records),
+            work=str(environment.work),
+            backends=environment.proxies.urls(name, environment.servers.urls),
+            key_prefix=f"faultline:{environment.records.name}:",
+            routes=environment.proxies.routes(name),
             clock=self.freezer.clock,
         )
         self._started.add(name)
@@ -275,12 +284,12 @@ class Orchestrator:
         """Start a process again with its data on disk. Return False if it is still running."""
         if self._processes.is_running(name):
             return False
-        if name in self._place.servers.names:
+        if name in self._environment.servers.names:
             self._launch(name)
-        elif name in self._place.proxies.names:
-            self._start_process(name, APP, self._place.proxies.args(name))
+        elif name in self._environment.proxies.names:
+            self._start_process(name, APP, self._environment.proxies.args(name))
         else:
-            self._start(next(proc for proc in self._card.proc if proc.name == name))
+            self._start(next(proc for proc in self._spec.proc if proc.name == name))
         return True
 
     def _edge_applied(self, edge: str, version: int) -> None:
@@ -294,7 +303,7 @@ class Orchestrator:
         if self._ending:
             raise UsageError("the run has finished")
         if text == GO:
-            self._waits = False
+            self._awaiting_go = False
             self._state_changed.set()
             return "workload started"
         if self.freezer.handles(text):
@@ -303,57 +312,57 @@ class Orchestrator:
         return self._execute_manual(text)
 
     def _execute_manual(self, text: str) -> str:
-        hot = {toggle.name: toggle.values for toggle in self._card.toggle if toggle.hot}
-        editors = tuple(proc.name for proc in self._card.proc if proc.editor)
-        return self._by_hand.execute(
+        hot = {setting.name: setting.values for setting in self._spec.toggle if setting.hot}
+        editors = tuple(proc.name for proc in self._spec.proc if proc.editor)
+        return self._manual_faults.execute(
             parse(
                 text, incident_dialect(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors)
             )
         )
 
-    def _resolve_target(self, word: str) -> tuple[str, ...]:
-        return self._place.proxies.groups.get(word) or self._place.servers.resolve(word)
+    def _resolve_target(self, target: str) -> tuple[str, ...]:
+        return self._environment.proxies.groups.get(target) or self._environment.servers.resolve(target)
 
-    def _change_toggle(self, toggle: str, value: str) -> None:
-        toggles = with_live_setting(self._card, self._toggles, toggle, value)
-        self._place.servers.apply_settings(toggles)
-        self._toggles = toggles
+    def _change_setting(self, setting: str, value: str) -> None:
+        settings = with_live_setting(self._spec, self._settings, setting, value)
+        self._environment.servers.apply_settings(settings)
+        self._settings = settings
         for name in sorted(self._started):
-            self._processes.send(name, control.Set(toggle, value))
+            self._processes.send(name, control.Set(setting, value))
 
     def _send_changed_settings(self, name: str) -> None:
         """Send a new process the settings that differ from the initial ones: it may have missed a change."""
-        for toggle, value in self._toggles.items():
-            if value != self._params.toggles[toggle]:
-                self._processes.send(name, control.Set(toggle, value))
+        for setting, value in self._settings.items():
+            if value != self._params.toggles[setting]:
+                self._processes.send(name, control.Set(setting, value))
 
     # ---- waiting ------------------------------------------------------------------------------------------------
 
-    async def _wait_until_empty(self, lacking: Callable[[], set[str]], what: str) -> None:
-        """Wait until `lacking()` is empty. On timeout, fail the run with its names followed by `what`."""
+    async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
+        """Wait until `pending()` is empty. On timeout, fail the run with its names followed by `problem`."""
         within_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
             async with asyncio.timeout(within_s):
-                while lacking() and not self._failed:
+                while pending() and not self._failure:
                     self._state_changed.clear()
                     await self._state_changed.wait()
         except TimeoutError:
-            self._fail(f"{', '.join(sorted(lacking()))} {what} after {within_s:.0f} s")
-        if self._failed:
+            self._fail(f"{', '.join(sorted(pending()))} {problem} after {within_s:.0f} s")
+        if self._failure:
             raise _RunOver
 
     async def _wait_for_go(self) -> None:
         """Wait for `GO` if the run was asked to. There is no timeout: the presenter ends the run by detaching."""
-        if self._waits:
+        if self._awaiting_go:
             self._record_phase("waiting")
-        await self._wait_while(lambda: self._waits)
+        await self._wait_while(lambda: self._awaiting_go)
 
-    async def _wait_while(self, waits: Callable[[], object]) -> None:
-        """Wait without a timeout while `waits()` is true, because it depends on an operator."""
-        while waits() and not self._failed:
+    async def _wait_while(self, condition: Callable[[], object]) -> None:
+        """Wait without a timeout while `condition()` is true, because it depends on an operator."""
+        while condition() and not self._failure:
             self._state_changed.clear()
             await self._state_changed.wait()
-        if self._failed:
+        if self._failure:
             raise _RunOver
 
     async def _until_done(self) -> None:
@@ -361,10 +370,10 @@ class Orchestrator:
 
         Reaching the run's duration is not a failure: the records show what was left undone.
         """
-        ends_ns = now_ns() + round(self._card.scenario.duration_s * self._params.scale * 1e9)
+        ends_ns = now_ns() + round(self._spec.scenario.duration_s * self._params.scale * 1e9)
         while (
             (self._unfinished_clients() & self._started or self._timeline.pending)
-            and not self._failed
+            and not self._failure
             and (left_ns := ends_ns - now_ns()) > 0
         ):
             self._state_changed.clear()
@@ -374,12 +383,12 @@ class Orchestrator:
 
     def _unfinished_clients(self) -> set[str]:
         """Return the clients that have not finished, including those that have not started."""
-        return {proc.name for proc in self._card.proc if proc.client} - self._done
+        return {proc.name for proc in self._spec.proc if proc.client} - self._done
 
     # ---- messages and process reports -------------------------------------------------------------------------------
 
-    def _handle_message(self, word: control.ProcessMessage) -> None:
-        match word:
+    def _handle_message(self, message: control.ProcessMessage) -> None:
+        match message:
             case control.Hello(name=name):
                 self._send_changed_settings(name)
                 self._timeline.clocks.resync(name)
@@ -411,7 +420,7 @@ class Orchestrator:
         self._timeline.on_trace_event(event, name)
         if self._ending:
             return  # processes still send trace events while they shut down
-        for proc in self._card.proc:
+        for proc in self._spec.proc:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)
 
@@ -421,12 +430,13 @@ class Orchestrator:
         asyncio.get_running_loop().call_soon(self._handle_report, report)
 
     def _handle_report(self, report: Report) -> None:
+        """Pass a process state change to the fault handlers, and fail the run on an unexpected exit."""
         faults = self._timeline.processes
-        self._place.servers.handle_report(report)
+        self._environment.servers.handle_report(report)
         match report:
             case Stopped(name=name, at_us=at_us):
                 if not (faults.stopped(name, at_us) or self._ending):
-                    self._by_hand.record_external_stop(name, at_us)
+                    self._manual_faults.record_external_stop(name, at_us)
             case Continued(name=name, at_us=at_us):
                 faults.continued(name, at_us)
             case Started(name=name, at_us=at_us):
@@ -437,7 +447,7 @@ class Orchestrator:
                 if faults.exited(name, status, at_us):
                     self._restarts.reset_backoff(name)
                 elif not (
-                    self._place.servers.exited_voluntarily(name, status) and self._restarts.schedule_restart(name)
+                    self._environment.servers.exited_voluntarily(name, status) and self._restarts.schedule_restart(name)
                 ):
                     self._unexpected_exits.append(self._processes.unexpected_exit(report))
                     self._fail(f"{name} {self._processes.describe_exit(name, status)}")
@@ -451,5 +461,5 @@ class Orchestrator:
         self._state_changed.set()
 
     def _fail(self, why: str) -> None:
-        self._failed = self._failed or why
+        self._failure = self._failure or why
         self._state_changed.set()

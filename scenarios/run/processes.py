@@ -118,10 +118,10 @@ class Processes:
             return f"exited with status {status}; cannot read its log: {error.strerror}"
         return f"exited with status {status}: {next((line for line in reversed(lines) if line.strip()), fallback)}"
 
-    def send(self, name: str, order: RunnerMessage) -> None:
+    def send(self, name: str, message: RunnerMessage) -> None:
         """Send a control message to a process. Do nothing if it is not connected."""
         if name in self._connections:
-            self._connections[name].send(RUNNER_CODEC, order)
+            self._connections[name].send(RUNNER_CODEC, message)
 
     def signal(self, name: str, signum: signal.Signals) -> None:
         """Send a signal, except SIGSTOP to a frozen process: `resume` keeps such a process paused instead."""

@@ -56,8 +56,8 @@ class Proxies:
     @property
     def groups(self) -> dict[str, tuple[str, ...]]:
         """The server names of each proxied backend. An external backend may have more or fewer than the spec."""
-        behind = {proxy.one.backend for proxy in self._proxies.values()}
-        return {name: servers for name, servers in self._groups.items() if name in behind}
+        proxied = {proxy.one.backend for proxy in self._proxies.values()}
+        return {name: servers for name, servers in self._groups.items() if name in proxied}
 
     @property
     def streams(self) -> frozenset[Pair]:
@@ -87,20 +87,20 @@ class Proxies:
                 found[proxy.one.backend][proxy.one.rank] = proxy.url
         return {name: tuple(given) for name, given in found.items()}
 
-    def edges(self, order: Callable[[str, RunnerMessage], None]) -> tuple[ProxyEdge, ...]:
-        return tuple(ProxyEdge(proxy.one, order) for proxy in self._proxies.values())
+    def edges(self, send: Callable[[str, RunnerMessage], None]) -> tuple[ProxyEdge, ...]:
+        return tuple(ProxyEdge(proxy.one, send) for proxy in self._proxies.values())
 
 
 class ProxyEdge:
-    """An `Edge` that sends link fault rules to a proxy process, which confirms them with `Routed`."""
+    """A `LinkInjector` that sends link fault rules to a proxy process, which confirms them with `Routed`."""
 
-    def __init__(self, one: LinkProxy, order: Callable[[str, RunnerMessage], None]) -> None:
-        self.name = one.name
-        self.pairs = one.pairs
-        self._order = order
+    def __init__(self, link_proxy: LinkProxy, send: Callable[[str, RunnerMessage], None]) -> None:
+        self.name = link_proxy.name
+        self.pairs = link_proxy.pairs
+        self._send = send
 
     def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
-        self._order(self.name, Route(version, tuple(rule for _, rule in sorted(rules.items()))))
+        self._send(self.name, Route(version, tuple(rule for _, rule in sorted(rules.items()))))
 
 
 def prepare(
@@ -130,14 +130,19 @@ def prepare(
             )
     ends = (
         *plan_proxies(wanted, servers),
-        *(one for name in peers for one in proxies_between_members(name, servers[name])),
+        *(link_proxy for name in peers for link_proxy in proxies_between_members(name, servers[name])),
     )
-    foreign = [one for one in ends if one.backend]
-    allocated = ports.allocate(len(foreign)) if foreign else None
+    to_servers = [link_proxy for link_proxy in ends if link_proxy.backend]
+    allocated = ports.allocate(len(to_servers)) if to_servers else None
     if allocated is not None:
         stack.callback(allocated.close)
-    ports_of = dict(zip((one.name for one in foreign), allocated.ports if allocated else (), strict=True))
-    return Proxies((_build_proxy(one, ports_of, peers if one.among else urls, params, work) for one in ends), servers)
+    ports_of = dict(
+        zip((link_proxy.name for link_proxy in to_servers), allocated.ports if allocated else (), strict=True)
+    )
+    return Proxies(
+        (_build_proxy(link_proxy, ports_of, peers if link_proxy.among else urls, params, work) for link_proxy in ends),
+        servers,
+    )
 
 
 def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) -> tuple[str, ...]:
@@ -145,28 +150,34 @@ def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) ->
     return servers if len(servers) == len(urls) else tuple(f"{name}{i}" for i in range(1, len(urls) + 1))
 
 
-def _build_proxy(one: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
+def _build_proxy(link_proxy: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
     delay_ms, jitter_ms = (
-        duration_ms(length, params.toggles, params.scale) for length in (one.link.delay_ms, one.link.jitter_ms)
+        duration_ms(duration, params.toggles, params.scale)
+        for duration in (link_proxy.link.delay_ms, link_proxy.link.jitter_ms)
     )
-    args: dict[str, Any] = {"src": one.src, "dst": one.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
-    if not one.backend:
+    args: dict[str, Any] = {"src": link_proxy.src, "dst": link_proxy.dst, "delay_ms": delay_ms, "jitter_ms": jitter_ms}
+    if not link_proxy.backend:
         return Proxy(
-            one,
-            {**args, "calls": True, "listen": str(work / f"{one.name}.sock"), "target": str(work / f"{one.dst}.sock")},
+            link_proxy,
+            {
+                **args,
+                "calls": True,
+                "listen": str(work / f"{link_proxy.name}.sock"),
+                "target": str(work / f"{link_proxy.dst}.sock"),
+            },
         )
-    port = ports_of[one.name]
-    target = urlsplit(urls[one.backend][one.rank])
+    port = ports_of[link_proxy.name]
+    target = urlsplit(urls[link_proxy.backend][link_proxy.rank])
     if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
         # The proxy's address would not match the TLS certificate. Do not quote the URL: it may contain a password.
         raise UsageError(
-            f"--backend {one.backend}: this incident proxies the connection, "
+            f"--backend {link_proxy.backend}: this incident proxies the connection, "
             "so the address must be HOST:PORT without TLS"
         )
-    if one.among:
-        args["callers"] = {caller: str(pid_file(work / one.backend, caller)) for caller in one.callers}
+    if link_proxy.among:
+        args["callers"] = {caller: str(pid_file(work / link_proxy.backend, caller)) for caller in link_proxy.callers}
     return Proxy(
-        one,
+        link_proxy,
         {**args, "calls": False, "listen": port, "target": f"{target.hostname}:{target.port}"},
         _with_proxy_address(target, port),
     )

@@ -2,8 +2,8 @@
 
 Invariants:
 - Each consecutive exit uses the next delay in the incident spec's list. The last delay repeats.
-- A start that a fault or an operator requested cancels the pending restart and resets the backoff. A requested exit
-  also resets the backoff.
+- If a fault or an operator starts the server, the pending restart is cancelled and the backoff is reset.
+- If a fault or an operator kills the server, the backoff is reset.
 """
 
 from __future__ import annotations
@@ -20,31 +20,31 @@ class ServerRestarts:
     def __init__(self, waits_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later) -> None:
         self._waits_ms = waits_ms
         self._restart = restart
-        self._later = later
-        self._ends: Counter[str] = Counter()
-        self._due: dict[str, object] = {}
+        self._call_later = later
+        self._consecutive_exits: Counter[str] = Counter()
+        self._pending: dict[str, object] = {}
 
     def schedule_restart(self, name: str) -> bool:
-        """Schedule a restart after a voluntary exit. Return False if the server has no restart policy."""
-        waits = self._waits_ms.get(name)
-        if not waits:
+        """Schedule a restart after a server exited by itself. Return False if the server has no restart policy."""
+        delays_ms = self._waits_ms.get(name)
+        if not delays_ms:
             return False
-        due = self._due[name] = object()
-        wait_ms = waits[min(self._ends[name], len(waits) - 1)]
-        self._ends[name] += 1
-        self._later(wait_ms, lambda: self._restart_if_due(name, due))
+        token = self._pending[name] = object()
+        delay_ms = delays_ms[min(self._consecutive_exits[name], len(delays_ms) - 1)]
+        self._consecutive_exits[name] += 1
+        self._call_later(delay_ms, lambda: self._restart_if_due(name, token))
         return True
 
     def started(self, name: str) -> None:
         """Note that a server has started. If a restart was still pending, cancel it and reset the backoff."""
-        if self._due.pop(name, None) is not None:
-            self._ends.pop(name, None)
+        if self._pending.pop(name, None) is not None:
+            self._consecutive_exits.pop(name, None)
 
     def reset_backoff(self, name: str) -> None:
         """Reset the backoff, because a fault or an operator ended the server."""
-        self._ends.pop(name, None)
+        self._consecutive_exits.pop(name, None)
 
-    def _restart_if_due(self, name: str, due: object) -> None:
-        if self._due.get(name) is due:
-            del self._due[name]
+    def _restart_if_due(self, name: str, token: object) -> None:
+        if self._pending.get(name) is token:
+            del self._pending[name]
             self._restart(name)

@@ -75,40 +75,40 @@ def choose_seed(seed: int | None) -> int:
     return 1 + secrets.randbelow(0xFFFF) if seed is None else seed
 
 
-def run(incident: Incident, options: RunOptions, runs: Path, front: UiProcess | None = None) -> Outcome:
+def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | None = None) -> Outcome:
     """Run an incident, check its records and write the verdict. Raise `UsageError` or `EnvironmentFailed`.
 
     This forks, so call it while the process has one thread and no event loop.
     """
-    card = incident.card
+    spec = incident.card
     rundir.require_utf8(runs)
-    check_limits(card.slug, files=_FILES, processes=_PROCESSES)
-    toggles = resolve_settings(card, options.variant, options.settings)
-    urls = check_urls(card.backend, options.backends, card.slug)
-    check_external_servers(card, toggles, urls)
+    check_limits(spec.slug, files=_FILES, processes=_PROCESSES)
+    settings = resolve_settings(spec, options.variant, options.settings)
+    urls = check_urls(spec.backend, options.backends, spec.slug)
+    check_external_servers(spec, settings, urls)
     if options.by_hand and options.answers is None:
-        check_servers_can_freeze(card, toggles, urls)
-    params = Params(card.slug, options.variant, toggles, choose_seed(options.seed), options.scale)
+        check_servers_can_freeze(spec, settings, urls)
+    params = Params(spec.slug, options.variant, settings, choose_seed(options.seed), options.scale)
     workload = [] if "workload" in options.without else incident.play.workload(random.Random(params.seed))
-    unchanged = not options.without and not options.by_hand and toggles == card.variant_settings(options.variant)
+    unchanged = not options.without and not options.by_hand and settings == spec.variant_settings(options.variant)
     label = options.variant if unchanged else options.variant + _CHANGED_SUFFIX
-    records = _create_records_dir(runs, f"{card.slug}-{label}")
+    records = _create_records_dir(runs, f"{spec.slug}-{label}")
     with in_use(records):
         prune(runs)
         write_version(records)
         write_atomically(records / "params.json", msgspec.json.encode(params) + b"\n")
         write_atomically(records / "truth.json", msgspec.json.encode({"workload": workload}) + b"\n")
-        card = spec_for_settings(card, toggles)
+        spec = spec_for_settings(spec, settings)
         if "faults" in options.without:
-            card = without_faults(card)
+            spec = without_faults(spec)
         began_s = time.monotonic()
 
         def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
             return _judge_and_seal(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
 
-        processes = {proc.name for proc in card.proc}
+        processes = {proc.name for proc in spec.proc}
         armable = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in processes)
-        return _run_processes(card, params, workload, urls, records, conclude, front, armable, options)
+        return _run_processes(spec, params, workload, urls, records, conclude, ui, armable, options)
 
 
 def _judge_and_seal(
@@ -145,13 +145,13 @@ def _create_records_dir(runs: Path, label: str) -> Path:
 
 
 def _run_processes(
-    card: IncidentSpec,
+    spec: IncidentSpec,
     params: Params,
     workload: Any,
     urls: dict[str, tuple[str, ...]],
     records: Path,
     conclude: Conclude,
-    front: UiProcess | None,
+    ui: UiProcess | None,
     armable: tuple[str, ...],
     options: RunOptions,
 ) -> Outcome:
@@ -162,40 +162,46 @@ def _run_processes(
         work = rundir.make(base)
         stack.enter_context(remove_on_exit(work.path))
         stack.callback(work.close)
-        waits = options.waits and front is not None
-        asked = (
+        waits = options.waits and ui is not None
+        freeze_options = (
             FreezeOptions(str(work.path / "clock"), options.answers, options.by_hand)
             if options.by_hand or waits
             else None
         )
-        if asked is not None:
-            lab_clock.create_clock_page(asked.clock)
+        if freeze_options is not None:
+            lab_clock.create_clock_page(freeze_options.clock)
         traces = Traces(records / "trace")
         stack.callback(traces.close)
         servers = prepare(
-            card.backend, params, urls, work.path, traces.write, stack, asked.clock if asked is not None else ""
+            spec.backend,
+            params,
+            urls,
+            work.path,
+            traces.write,
+            stack,
+            freeze_options.clock if freeze_options is not None else "",
         )
-        groups = {name: server_names(name, backend) for name, backend in card.backend.items()}
-        links = proxies.prepare(card.link, params, groups, servers.urls, work.path, stack, servers.peers)
-        apps = [*([proxies.APP] if links.names else []), *(proc.module for proc in card.proc)]
-        modules = ("scenarios.kit.process", *dict.fromkeys(f"scenarios.{app}" for app in apps), *preloads(card.backend))
+        groups = {name: server_names(name, backend) for name, backend in spec.backend.items()}
+        links = proxies.prepare(spec.link, params, groups, servers.urls, work.path, stack, servers.peers)
+        apps = [*([proxies.APP] if links.names else []), *(proc.module for proc in spec.proc)]
+        modules = ("scenarios.kit.process", *dict.fromkeys(f"scenarios.{app}" for app in apps), *preloads(spec.backend))
         zygote_pid, channel = fork_zygote(modules, str(work.path / "log" / "zygote.log"))
         logs = [LineFile(records / f"{name}.jsonl") for name in ("supervisor", "faults", "phases")]
         for log in logs:
             stack.callback(log.close)
-        place = RunEnvironment(records, work.path, servers, links)
+        environment = RunEnvironment(records, work.path, servers, links)
         orchestrator = Orchestrator(
-            card, params, workload, place, logs[0], logs[1], logs[2], armable, asked, waits=waits
+            spec, params, workload, environment, logs[0], logs[1], logs[2], armable, freeze_options, waits=waits
         )
-        seats = RunAttachServer(
+        server = RunAttachServer(
             work.path,
             records,
-            describe_run(card, params, records, workload, armable),
+            describe_run(spec, params, records, workload, armable),
             orchestrator.execute,
             orchestrator.freezer.frozen_ns,
         )
         try:
-            return asyncio.run(_run_and_serve(orchestrator, zygote_pid, channel, seats, conclude, records, front))
+            return asyncio.run(_run_and_serve(orchestrator, zygote_pid, channel, server, conclude, records, ui))
         except asyncio.CancelledError:
             raise KeyboardInterrupt from None
 
@@ -204,28 +210,28 @@ async def _run_and_serve(
     orchestrator: Orchestrator,
     zygote_pid: int,
     channel: socket.socket,
-    seats: RunAttachServer,
+    server: RunAttachServer,
     conclude: Conclude,
     records: Path,
-    front: UiProcess | None,
+    ui: UiProcess | None,
 ) -> Outcome:
     """Run the incident while serving attached clients. Send all records before the verdict, which may move them."""
-    await seats.open()
-    if front is not None:
-        asyncio.get_running_loop().add_reader(front.line, _on_ui_pipe_readable, front.line, orchestrator.interrupt)
-        front.tell(Accepted(seats.path, str(records)))
+    await server.open()
+    if ui is not None:
+        asyncio.get_running_loop().add_reader(ui.line, _on_ui_pipe_readable, ui.line, orchestrator.interrupt)
+        ui.tell(Accepted(server.path, str(records)))
     try:
         failed = await orchestrator.run(zygote_pid, channel)
-        await seats.send_remaining_records()
+        await server.send_remaining_records()
     finally:
-        seats.close()
+        server.close()
     outcome = conclude(failed, orchestrator.unexpected_exits)
-    await seats.end(RunFinished(outcome))
+    await server.end(RunFinished(outcome))
     return outcome
 
 
-def _on_ui_pipe_readable(line: int, ended: Callable[[], None]) -> None:
-    """Call `ended` when the pipe from the UI process reaches EOF."""
-    if not os.read(line, 1):
-        asyncio.get_running_loop().remove_reader(line)
-        ended()
+def _on_ui_pipe_readable(pipe_fd: int, on_eof: Callable[[], None]) -> None:
+    """Call `on_eof` when the pipe from the UI process reaches EOF."""
+    if not os.read(pipe_fd, 1):
+        asyncio.get_running_loop().remove_reader(pipe_fd)
+        on_eof()

@@ -59,8 +59,8 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
             raise UsageError(f"--backend {name}: {error}{programs}") from None
         # etcd members tell a client about each other. For independent servers, the client needs every URL.
         if backend.kind != "etcd" and len(found[name]) != backend.count:
-            wanted = "one URL" if backend.count == 1 else f"{backend.count} comma-separated URLs"
-            raise UsageError(f"--backend {name}: expected {wanted}, not {len(found[name])}")
+            expected = "one URL" if backend.count == 1 else f"{backend.count} comma-separated URLs"
+            raise UsageError(f"--backend {name}: expected {expected}, not {len(found[name])}")
     return found
 
 
@@ -78,7 +78,7 @@ def preloads(backends: Mapping[str, Backend]) -> tuple[str, ...]:
 
 
 class PeerLinks:
-    """An `Edge` (`scenarios.faults.links`) for the links within one group, whose servers apply faults themselves."""
+    """A `LinkInjector` for the links within one server group, whose servers apply link faults themselves."""
 
     def __init__(self, name: str, group: Group, servers: tuple[str, ...]) -> None:
         self.name = name
@@ -117,17 +117,17 @@ class Servers:
     Attributes:
         urls: The URLs of every backend, including external ones.
         peers: The peer addresses of groups that cannot inject link faults themselves and so need proxies.
-        edges: The links within the groups that can.
+        edges: The link injectors of the groups that can inject link faults themselves.
     """
 
     def __init__(
-        self, groups: dict[str, Group], cards: Mapping[str, Backend], toggles: Mapping[str, str], given: Urls
+        self, groups: dict[str, Group], specs: Mapping[str, Backend], settings: Mapping[str, str], given: Urls
     ) -> None:
         self._groups = groups
-        self._specs = cards
-        self._options = {name: options(cards[name], toggles) for name in groups}
+        self._specs = specs
+        self._options = {name: options(specs[name], settings) for name in groups}
         # The backend of each server.
-        self._backends = {server: name for name in groups for server in server_names(name, cards[name])}
+        self._backends = {server: name for name in groups for server in server_names(name, specs[name])}
         self.edges = tuple(
             PeerLinks(name, group, self._servers_of(name))
             for name, group in groups.items()
@@ -158,20 +158,20 @@ class Servers:
         """Wait until a server responds to requests. There is no timeout."""
         await self._groups[self._backends[name]].wait_ready(name)
 
-    def apply_settings(self, toggles: Mapping[str, str]) -> None:
+    def apply_settings(self, settings: Mapping[str, str]) -> None:
         """Apply changed settings to the groups whose options depend on them.
 
         Raise `UsageError` for a setting that needs the built-in Raft cluster while a substitute program is in use.
         """
         for name, group in self._groups.items():
             for setting in self._specs[name].own_only:
-                if condition_holds(setting, toggles) and not group.injects_link_faults:
+                if condition_holds(setting, settings) and not group.injects_link_faults:
                     raise UsageError(f"{setting} requires the built-in Raft cluster for backend {name}")
         for name, group in self._groups.items():
-            now = options(self._specs[name], toggles)
-            if now != self._options[name]:
-                self._options[name] = now
-                group.update_options(now)
+            current = options(self._specs[name], settings)
+            if current != self._options[name]:
+                self._options[name] = current
+                group.update_options(current)
 
     def restarts_ms(self, scale: float) -> dict[str, tuple[float, ...]]:
         """Return each server's restart delays after a voluntary exit."""
@@ -236,16 +236,16 @@ def prepare(
 
     Raise `EnvironmentFailed` if a prerequisite is missing.
     """
-    wanted = needed_backends(backends, params.toggles)
-    check_packages(wanted, given)
-    programs = {name: substitute_program(backend, given.get(name, ())) for name, backend in wanted.items()}
-    own = {name: backend for name, backend in wanted.items() if name not in given or programs[name]}
-    kinds = {name: load_backend_kind(backend.kind, programs[name]) for name, backend in own.items()}
-    allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_EACH for name, backend in own.items()))
+    needed = needed_backends(backends, params.toggles)
+    check_packages(needed, given)
+    programs = {name: substitute_program(backend, given.get(name, ())) for name, backend in needed.items()}
+    managed = {name: backend for name, backend in needed.items() if name not in given or programs[name]}
+    kinds = {name: load_backend_kind(backend.kind, programs[name]) for name, backend in managed.items()}
+    allocated = ports.allocate(sum(backend.count * kinds[name].PORTS_EACH for name, backend in managed.items()))
     stack.callback(allocated.close)
     free = iter(allocated.ports)
     groups: dict[str, Group] = {}
-    for number, (name, backend) in enumerate(own.items()):
+    for number, (name, backend) in enumerate(managed.items()):
         (work / name).mkdir(mode=0o700)
         names = server_names(name, backend)
         spec = GroupSpec(
@@ -260,13 +260,16 @@ def prepare(
         )
         groups[name] = kinds[name].prepare(spec, trace)
     return Servers(
-        groups, own, params.toggles, {name: urls for name, urls in given.items() if name in wanted and name not in own}
+        groups,
+        managed,
+        params.toggles,
+        {name: urls for name, urls in given.items() if name in needed and name not in managed},
     )
 
 
-def check_packages(wanted: Mapping[str, Backend], given: Urls) -> None:
+def check_packages(needed: Mapping[str, Backend], given: Urls) -> None:
     """Raise `EnvironmentFailed` for the first Python package that a backend needs and that is not installed."""
-    for name, backend in wanted.items():
+    for name, backend in needed.items():
         # The built-in Raft cluster needs no package. Other servers need a client library.
         kind = load_backend_kind(backend.kind, substitute_program(backend, given.get(name, ())))
         for package in kind.PACKAGES if backend.kind != "etcd" or name in given else ():

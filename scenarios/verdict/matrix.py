@@ -42,11 +42,17 @@ class Cell(msgspec.Struct, frozen=True):
     starred: bool
     verdict: str = ""
     violations: int = 0
-    figures: dict[str, int | float] = {}
+    figures: dict[str, int | float] = {}  # the metrics shown in the cell
 
 
 class Table(msgspec.Struct, frozen=True):
-    """The results of crossing two settings, with the cells in row-major order."""
+    """The results of crossing two settings, with the cells in row-major order.
+
+    Attributes:
+        rows, columns: The names of the two settings.
+        says: The caption.
+        star: The footnote for the starred cells.
+    """
 
     rows: str
     columns: str
@@ -58,15 +64,15 @@ class Table(msgspec.Struct, frozen=True):
 # ---- planning
 
 
-def plan_runs(card: IncidentSpec) -> dict[Settings, str]:
+def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
     """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
-    single = [(setting,) for toggle in card.toggle for setting in _settings_unlike_broken(card, toggle.name)]
+    single = [(setting,) for toggle in spec.toggle for setting in _settings_unlike_broken(spec, toggle.name)]
     both = (
-        product(_settings_unlike_broken(card, card.matrix.rows), _settings_unlike_broken(card, card.matrix.columns))
-        if card.matrix is not None
+        product(_settings_unlike_broken(spec, spec.matrix.rows), _settings_unlike_broken(spec, spec.matrix.columns))
+        if spec.matrix is not None
         else ()
     )
-    return {settings: _conflict_of(card, settings) for settings in (*single, *both)}
+    return {settings: _conflict_of(spec, settings) for settings in (*single, *both)}
 
 
 def name_of_run(settings: Settings) -> str:
@@ -74,15 +80,15 @@ def name_of_run(settings: Settings) -> str:
     return " ".join(settings) or "broken"
 
 
-def _settings_unlike_broken(card: IncidentSpec, name: str) -> list[str]:
+def _settings_unlike_broken(spec: IncidentSpec, name: str) -> list[str]:
     """Return `NAME=VALUE` for each value that differs from the broken variant's."""
-    toggle = next(toggle for toggle in card.toggle if toggle.name == name)
-    return [f"{name}={value}" for value in toggle.values if value != toggle.broken]
+    setting = next(setting for setting in spec.toggle if setting.name == name)
+    return [f"{name}={value}" for value in setting.values if value != setting.broken]
 
 
-def _conflict_of(card: IncidentSpec, settings: Settings) -> str:
+def _conflict_of(spec: IncidentSpec, settings: Settings) -> str:
     try:
-        resolve_settings(card, "broken", settings)
+        resolve_settings(spec, "broken", settings)
     except UsageError as error:
         return str(error)
     return ""
@@ -96,25 +102,25 @@ def build_row(changed: str, outcome: Outcome) -> Row:
     return Row(changed, dict(by_count), outcome)
 
 
-def build_table(card: IncidentSpec, rows: Sequence[Row]) -> Table | None:
+def build_table(spec: IncidentSpec, rows: Sequence[Row]) -> Table | None:
     """Build the cross table, or return None if the spec has no `[matrix]`."""
-    if card.matrix is None:
+    if spec.matrix is None:
         return None
     return Table(
-        card.matrix.rows,
-        card.matrix.columns,
-        " ".join(card.matrix.says.split()),
-        card.matrix.star,
-        tuple(_cells(card, rows)),
+        spec.matrix.rows,
+        spec.matrix.columns,
+        " ".join(spec.matrix.says.split()),
+        spec.matrix.star,
+        tuple(_cells(spec, rows)),
     )
 
 
-def _cells(card: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
-    assert card.matrix is not None
-    crossed = card.matrix
+def _cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
+    assert spec.matrix is not None
+    crossed = spec.matrix
     outcomes = {row.changed: row.outcome for row in rows}
-    values = {toggle.name: toggle.values for toggle in card.toggle}
-    broken = card.variant_settings("broken")
+    values = {setting.name: setting.values for setting in spec.toggle}
+    broken = spec.variant_settings("broken")
     for row, column in product(values[crossed.rows], values[crossed.columns]):
         settings = {crossed.rows: row, crossed.columns: column}
         changed = name_of_run(tuple(f"{name}={value}" for name, value in settings.items() if value != broken[name]))

@@ -209,22 +209,22 @@ class AlertEvaluator:
         self.alert = alert
         self._began_ns = began_ns
         self._scale = scale
-        self._quiet = quiet
+        self._baseline = quiet
         self._metrics = [_METRIC_TYPES[term.verb](term, began_ns) for term in parse_terms(alert.measure)]
         self._since_ns = 0
         self.fired: AlertFired | None = None
 
     @property
     def sources(self) -> list[Source]:
-        return [of.source for figure in self._metrics for of in (figure.term.of, *figure.term.others)]
+        return [of.source for metric in self._metrics for of in (metric.term.of, *metric.term.others)]
 
     def add(self, record: SourceRecord) -> None:
-        for figure in self._metrics:
-            figure.add(record)
+        for metric in self._metrics:
+            metric.add(record)
 
     def metric_value(self, now_ns: int) -> Value:
         """Return the value of the metric expression, with durations divided by the run's time scale."""
-        values = [figure.value(now_ns) for figure in self._metrics]
+        values = [metric.value(now_ns) for metric in self._metrics]
         if any(value is None for value in values):
             return None
         first, *rest = [
@@ -239,7 +239,7 @@ class AlertEvaluator:
         value = self.metric_value(now_ns)
         if value is None or not self.alert.against:
             return value
-        return None if not self._quiet else 100 * (value - self._quiet) / self._quiet
+        return None if not self._baseline else 100 * (value - self._baseline) / self._baseline
 
     def check(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
         """Return the alert if it fires now, which happens at most once.
@@ -267,38 +267,42 @@ def find_fired_alerts(alerts: Iterable[Alert], records: Records) -> tuple[AlertF
     Rules that need a baseline are skipped. Damaged records give no alerts; the verdict reports the damage.
     """
     try:
-        watches = replay_alerts([alert for alert in alerts if not alert.against], records)
+        evaluators = replay_alerts([alert for alert in alerts if not alert.against], records)
     except RecordsBroken:
         return ()
-    return tuple(sorted((watch.fired for watch in watches if watch.fired is not None), key=lambda alert: alert.at_s))
+    return tuple(
+        sorted(
+            (evaluator.fired for evaluator in evaluators if evaluator.fired is not None), key=lambda alert: alert.at_s
+        )
+    )
 
 
 def evaluate_metric(measure: str, records: Records) -> float:
     """Return the value of a metric expression at the end of a run, or 0 if it is undefined."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
-    watch = AlertEvaluator(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
-    for record in _records_in_order(records, watch.sources):
-        watch.add(record)
-    return watch.metric_value(ended_ns) or 0.0
+    evaluator = AlertEvaluator(Alert(name="", measure=measure, when="", say=""), began_ns, records.params().scale)
+    for record in _records_in_order(records, evaluator.sources):
+        evaluator.add(record)
+    return evaluator.metric_value(ended_ns) or 0.0
 
 
 def replay_alerts(
-    alerts: Iterable[Alert], records: Records, quiet: Mapping[str, float] | None = None
+    alerts: Iterable[Alert], records: Records, baselines: Mapping[str, float] | None = None
 ) -> list[AlertEvaluator]:
-    """Replay a finished run through the alert rules and return their evaluators. `quiet` holds the baselines."""
+    """Replay a finished run through the alert rules and return their evaluators. `baselines` holds the baselines."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
     scale = records.params().scale
-    watches = [AlertEvaluator(alert, began_ns, scale, alert.baseline(quiet or {})) for alert in alerts]
-    waiting = _records_in_order(records, [of for watch in watches for of in watch.sources])
+    evaluators = [AlertEvaluator(alert, began_ns, scale, alert.baseline(baselines or {})) for alert in alerts]
+    waiting = _records_in_order(records, [of for evaluator in evaluators for of in evaluator.sources])
     record = next(waiting, None)
     for tick_ns in range(began_ns, ended_ns + EVALUATION_INTERVAL_NS, EVALUATION_INTERVAL_NS):
         while record is not None and record.at_ns <= tick_ns:
-            for watch in watches:
-                watch.add(record)
+            for evaluator in evaluators:
+                evaluator.add(record)
             record = next(waiting, None)
-        for watch in watches:
-            watch.check(tick_ns, over=tick_ns >= ended_ns)
-    return watches
+        for evaluator in evaluators:
+            evaluator.check(tick_ns, over=tick_ns >= ended_ns)
+    return evaluators
 
 
 def _records_in_order(records: Records, sources: Iterable[Source]) -> Iterator[SourceRecord]:

@@ -46,7 +46,12 @@ class Pair(msgspec.Struct, frozen=True):
 
 
 class Case(msgspec.Struct, frozen=True):
-    """One metamorphic case and its run."""
+    """One metamorphic case and its run.
+
+    Attributes:
+        expect: The expected verdict, and `min_v` the minimum number of violations.
+        good: Whether the run met both expectations.
+    """
 
     name: str
     why: str
@@ -56,17 +61,17 @@ class Case(msgspec.Struct, frozen=True):
     outcome: Outcome
 
 
-def compare_pair(card: IncidentSpec, broken: Outcome, canonical: Outcome) -> Pair:
+def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> Pair:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
-    same = _faults(broken) == _faults(canonical)
-    failed = broken.verdict == "FAIL" and broken.violations.count >= card.verdict.at_least
-    good = same and failed and canonical.verdict == "PASS"
+    same = _faults(broken) == _faults(fixed)
+    failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.at_least
+    good = same and failed and fixed.verdict == "PASS"
     why = ""
-    if not same and "ERROR" not in (broken.verdict, canonical.verdict):
+    if not same and "ERROR" not in (broken.verdict, fixed.verdict):
         why = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
-    elif (broken.verdict, canonical.verdict) == ("FAIL", "PASS") and not failed:
-        why = f"too few violations: {broken.violations.count}, expected at least {card.verdict.at_least}"
-    return Pair(broken.slug, broken.seed, good, same, broken, canonical, why)
+    elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
+        why = f"too few violations: {broken.violations.count}, expected at least {spec.verdict.at_least}"
+    return Pair(broken.slug, broken.seed, good, same, broken, fixed, why)
 
 
 def _faults(outcome: Outcome) -> list[dict[str, Any]]:
@@ -74,10 +79,10 @@ def _faults(outcome: Outcome) -> list[dict[str, Any]]:
     return comparable_log(Records(Path(outcome.run_dir)), outcome.scale) if outcome.run_dir else []
 
 
-def check_case(wanted: Metamorphic, outcome: Outcome) -> Case:
+def check_case(case: Metamorphic, outcome: Outcome) -> Case:
     """Compare a run with the expectation of its metamorphic case."""
-    good = outcome.verdict == wanted.expect and outcome.violations.count >= wanted.min_v
-    return Case(wanted.name, wanted.why, wanted.expect, wanted.min_v, good, outcome)
+    good = outcome.verdict == case.expect and outcome.violations.count >= case.min_v
+    return Case(case.name, case.why, case.expect, case.min_v, good, outcome)
 
 
 # ---- text and JSON output
@@ -90,11 +95,11 @@ def _violations(count: int) -> str:
 def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
     """Return each violated rule's display name and count, the most frequent first."""
     try:
-        card = catalog.entry(outcome.slug).card
+        spec = catalog.entry(outcome.slug).card
     except UsageError:  # the run may be of an incident that this version does not have
-        card = None
+        spec = None
     by_count = sorted(outcome.violations.by_rule.items(), key=lambda counted: -counted[1])
-    return [(rule_display_name(card.view if card is not None else View(), rule), count) for rule, count in by_count]
+    return [(rule_display_name(spec.view if spec is not None else View(), rule), count) for rule, count in by_count]
 
 
 def format_run(outcome: Outcome) -> str:
@@ -103,7 +108,7 @@ def format_run(outcome: Outcome) -> str:
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
     lines += [f"  {_settings(outcome.toggles)}   seed {outcome.seed}"]
     lines += [f"  manual actions: {', '.join(outcome.manual_actions())}"] if outcome.by_hand else []
-    lines += [f"  ! {trouble}" for trouble in outcome.problems()]
+    lines += [f"  ! {problem}" for problem in outcome.problems()]
     lines += [f"  ▲ {alert.name} fired at {alert.at_s:.1f} s: {alert.says}" for alert in outcome.alerts]
     lines += [f"  {count} × {rule}" for rule, count in violations_by_rule(outcome)]
     for evidence in outcome.violations.evidence[:_EVIDENCE_SHOWN]:
@@ -117,24 +122,24 @@ def format_run(outcome: Outcome) -> str:
     return "\n".join(lines)
 
 
-def format_pair(found: Pair) -> str:
-    lines = [format_run(found.broken), format_run(found.canonical)]
-    verdicts = found.broken.verdict, found.canonical.verdict
-    if found.why:
-        lines.append(f"✗ {found.why}")
+def format_pair(pair: Pair) -> str:
+    lines = [format_run(pair.broken), format_run(pair.canonical)]
+    verdicts = pair.broken.verdict, pair.canonical.verdict
+    if pair.why:
+        lines.append(f"✗ {pair.why}")
     else:
-        alike = ", under the same faults" if found.same_faults else ""
-        lines.append(f"{_MARKS[found.good]} broken {verdicts[0]}, fixed {verdicts[1]}{alike}")
+        alike = ", under the same faults" if pair.same_faults else ""
+        lines.append(f"{_MARKS[pair.good]} broken {verdicts[0]}, fixed {verdicts[1]}{alike}")
     return "\n".join(lines)
 
 
 def format_cases(cases: Iterable[Case]) -> str:
     lines = []
-    for found in cases:
-        wanted = found.expect + (f" with at least {_violations(found.min_v)}" if found.min_v else "")
-        actual = f"{found.outcome.verdict}, {_violations(found.outcome.violations.count)}"
-        lines.append(f"{_MARKS[found.good]} {found.name}: {actual} (expected {wanted})")
-        lines.append(f"    {found.why}")
+    for case in cases:
+        expected = case.expect + (f" with at least {_violations(case.min_v)}" if case.min_v else "")
+        actual = f"{case.outcome.verdict}, {_violations(case.outcome.violations.count)}"
+        lines.append(f"{_MARKS[case.good]} {case.name}: {actual} (expected {expected})")
+        lines.append(f"    {case.why}")
     return "\n".join(lines)
 
 
@@ -151,9 +156,9 @@ def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[st
         if entry.wrong:
             lines.append(f"     ! {entry.wrong}")
         lines += [
-            f"     ! latest {variant_name(side)} run: {one.error}"
-            for side, one in last.get(row.slug, {}).items()
-            if one.error
+            f"     ! latest {variant_name(variant)} run: {latest.error}"
+            for variant, latest in last.get(row.slug, {}).items()
+            if latest.error
         ]
     return "\n".join(lines)
 
@@ -192,30 +197,30 @@ def _format_report(seed: SeedRow) -> list[str]:
     return lines
 
 
-def format_spec(card: IncidentSpec) -> str:
+def format_spec(spec: IncidentSpec) -> str:
     """Describe an incident in full, for `faultline show`."""
-    head = card.scenario
-    lines = [f"{head.n:02} {head.title}", f"   {head.family} · {head.mechanism} · time limit {head.duration_s:g} s", ""]
-    lines += [_paragraph(head.summary), "", *_format_report(card.seed)]
+    info = spec.scenario
+    lines = [f"{info.n:02} {info.title}", f"   {info.family} · {info.mechanism} · time limit {info.duration_s:g} s", ""]
+    lines += [_paragraph(info.summary), "", *_format_report(spec.seed)]
     lines += ["", "Settings (name, values, broken → fixed)"]
-    for toggle in card.toggle:
-        values = "|".join((*toggle.values, *(f"({value})" for value in toggle.refused)))
-        lines.append(f"  {toggle.name:<20} {values:<28} {toggle.broken} → {toggle.canonical}")
-        lines.append(_paragraph(toggle.help + (" (live: can be changed during a run)" if toggle.hot else ""), 6))
-    for conflict in card.conflict:
+    for setting in spec.toggle:
+        values = "|".join((*setting.values, *(f"({value})" for value in setting.refused)))
+        lines.append(f"  {setting.name:<20} {values:<28} {setting.broken} → {setting.canonical}")
+        lines.append(_paragraph(setting.help + (" (live: can be changed during a run)" if setting.hot else ""), 6))
+    for conflict in spec.conflict:
         together = " with ".join(f"{name}={value}" for name, value in conflict.toggles.items())
         lines.append(_paragraph(f"Cannot combine {together}: {conflict.why}"))
     lines += ["", "Faults"]
-    lines += map(_paragraph, _describe_faults(card.fault))
-    lines += ["", "What to watch", *(f"  {seen.view}: {seen.what}" for seen in card.observable)]
-    if card.erratum:
+    lines += map(_paragraph, _describe_faults(spec.fault))
+    lines += ["", "What to watch", *(f"  {observable.view}: {observable.what}" for observable in spec.observable)]
+    if spec.erratum:
         lines += ["", "Corrections to the report"]
-        lines += [_paragraph(f"- {text}") for text in card.erratum]
+        lines += [_paragraph(f"- {text}") for text in spec.erratum]
     lines.append("")
     for title, text in (
-        ("Key evidence", card.drill.telltale),
-        ("Lesson", card.drill.lesson),
-        ("References", card.drill.reference),
+        ("Key evidence", spec.drill.telltale),
+        ("Lesson", spec.drill.lesson),
+        ("References", spec.drill.reference),
     ):
         lines += [title, _paragraph(text)]
     return "\n".join(lines)
@@ -237,23 +242,27 @@ def report_row_sections(row: ReportRow) -> Sections:
     return (*_report_sections(row.seed), Section("real_world", "RELATED READING", row.seed.real_world))
 
 
-def spec_sections(card: IncidentSpec) -> Sections:
+def spec_sections(spec: IncidentSpec) -> Sections:
     """Return the non-empty sections of an incident in reading order. Settings are drawn separately."""
     sections = (
-        Section("summary", "SUMMARY", (card.scenario.summary,)),
-        *_report_sections(card.seed),
-        Section("faults", "FAULTS", _describe_faults(card.fault)),
-        Section("observable", "WHAT TO WATCH", tuple(f"{seen.view}: {seen.what}" for seen in card.observable)),
-        Section("erratum", "CORRECTIONS TO THE REPORT", card.erratum),
-        Section("telltale", "KEY EVIDENCE", (card.drill.telltale,)),
-        Section("lesson", "LESSON", (card.drill.lesson,)),
-        Section("real_world", "RELATED READING", card.seed.real_world),
-        Section("reference", "REFERENCES", (card.drill.reference,)),
+        Section("summary", "SUMMARY", (spec.scenario.summary,)),
+        *_report_sections(spec.seed),
+        Section("faults", "FAULTS", _describe_faults(spec.fault)),
+        Section(
+            "observable",
+            "WHAT TO WATCH",
+            tuple(f"{observable.view}: {observable.what}" for observable in spec.observable),
+        ),
+        Section("erratum", "CORRECTIONS TO THE REPORT", spec.erratum),
+        Section("telltale", "KEY EVIDENCE", (spec.drill.telltale,)),
+        Section("lesson", "LESSON", (spec.drill.lesson,)),
+        Section("real_world", "RELATED READING", spec.seed.real_world),
+        Section("reference", "REFERENCES", (spec.drill.reference,)),
     )
     return tuple(
-        one._replace(paragraphs=tuple(" ".join(text.split()) for text in one.paragraphs))
-        for one in sections
-        if one.paragraphs
+        section._replace(paragraphs=tuple(" ".join(text.split()) for text in section.paragraphs))
+        for section in sections
+        if section.paragraphs
     )
 
 
@@ -267,13 +276,13 @@ def _report_sections(seed: SeedRow) -> Sections:
 
 def _describe_faults(faults: Iterable[Fault]) -> tuple[str, ...]:
     """Describe each fault in one line. The faults expanded from one `in_turn` entry share a line."""
-    rounds: list[list[Fault]] = []
+    all_series: list[list[Fault]] = []
     for fault in faults:
-        if rounds and _next_in_turn(rounds[-1][-1], fault):
-            rounds[-1].append(fault)
+        if all_series and _next_in_turn(all_series[-1][-1], fault):
+            all_series[-1].append(fault)
         else:
-            rounds.append([fault])
-    return tuple(_describe_fault(turns[0], turns[-1]) for turns in rounds) or (
+            all_series.append([fault])
+    return tuple(_describe_fault(series[0], series[-1]) for series in all_series) or (
         "none: the failure occurs without an injected fault",
     )
 
@@ -304,13 +313,13 @@ def _describe_trigger(fault: Fault, last: Fault) -> str:
     return f"{_format_duration(fault.at_ms)} into the run" if fault.at_ms else "before the run starts"
 
 
-def _format_duration(length: DurationSpec) -> str:
+def _format_duration(duration: DurationSpec) -> str:
     """Format a duration as `900 ms`, or as the spec's expression, such as `ttl_ms * 2.5`."""
-    return length if isinstance(length, str) else f"{length:g} ms"
+    return duration if isinstance(duration, str) else f"{duration:g} ms"
 
 
-def spec_to_json(card: IncidentSpec) -> dict[str, Any]:
-    document = msgspec.to_builtins(card)
+def spec_to_json(spec: IncidentSpec) -> dict[str, Any]:
+    document = msgspec.to_builtins(spec)
     assert isinstance(document, dict)
     return document
 
@@ -333,11 +342,11 @@ def incident_list_to_json(
             "built": entry.card is not None,
             "wrong": entry.wrong or None,
             "last": {
-                variant: one.verdict if (one := _last_of_variant(last, entry, variant)) else None
+                variant: latest.verdict if (latest := _last_of_variant(last, entry, variant)) else None
                 for variant in _VARIANTS
             },
             "error": {
-                variant: (one.error or None) if (one := _last_of_variant(last, entry, variant)) else None
+                variant: (latest.error or None) if (latest := _last_of_variant(last, entry, variant)) else None
                 for variant in _VARIANTS
             },
         }
@@ -357,8 +366,8 @@ def report_row_to_json(row: ReportRow) -> dict[str, Any]:
     return document | {"built": False}
 
 
-def _settings(toggles: Mapping[str, str]) -> str:
-    return " ".join(f"{name}={value}" for name, value in toggles.items())
+def _settings(settings: Mapping[str, str]) -> str:
+    return " ".join(f"{name}={value}" for name, value in settings.items())
 
 
 def _paragraph(text: str, indent: int = 2) -> str:

@@ -50,7 +50,7 @@ def judge(
     """Compute the verdict for `run_dir`. The runner supplies why the run `failed`, if it did, and unexpected exits."""
     records = Records(run_dir)
     params = records.params()
-    found = Judgement((), {}, {})
+    judgement = Judgement((), {}, {})
     why = failed
     by_hand = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
@@ -59,14 +59,14 @@ def judge(
         for ledger in records.ledgers():
             records.ledger(ledger)
         if not failed:  # a partial run proves nothing
-            found = incident.oracle.judge(records, params)
+            judgement = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.card.drill.alert, records)
     except RecordsBroken as broken:
         why = why or str(broken)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
-    coverage = by_key(params.slug, {**found.coverage, **found.cured, **found.finished})
-    status = _status(found, incident.card.verdict.max_violations, why)
+    coverage = by_key(params.slug, {**judgement.coverage, **judgement.cured, **judgement.finished})
+    status = _status(judgement, incident.card.verdict.max_violations, why)
     return Outcome(
         slug=params.slug,
         variant=params.variant,
@@ -74,9 +74,9 @@ def judge(
         seed=params.seed,
         scale=params.scale,
         verdict=status,
-        violations=_violations(found),
+        violations=_violations(judgement),
         coverage=coverage,
-        metrics=found.metrics,
+        metrics=judgement.metrics,
         duration_s=duration_s,
         run_dir=str(run_dir),
         why=why,
@@ -86,19 +86,20 @@ def judge(
     )
 
 
-def _status(found: Judgement, allowed: int, why: str) -> Status:
-    if why:
+def _status(judgement: Judgement, allowed: int, error: str) -> Status:
+    """Choose the verdict by the rules in the module docstring. `allowed` is the most violations that still pass."""
+    if error:
         return "ERROR"
-    if not found.coverage or not all(found.coverage.values()):
+    if not judgement.coverage or not all(judgement.coverage.values()):
         return "VACUOUS"
-    if len(found.violations) > allowed:
+    if len(judgement.violations) > allowed:
         return "FAIL"
-    return "PASS" if all(found.cured.values()) and all(found.finished.values()) else "VACUOUS"
+    return "PASS" if all(judgement.cured.values()) and all(judgement.finished.values()) else "VACUOUS"
 
 
-def _violations(found: Judgement) -> Violations:
-    by_rule = dict(Counter(evidence.rule for evidence in found.violations))
-    return Violations(len(found.violations), by_rule, found.violations[:EVIDENCE_MAX])
+def _violations(judgement: Judgement) -> Violations:
+    by_rule = dict(Counter(evidence.rule for evidence in judgement.violations))
+    return Violations(len(judgement.violations), by_rule, judgement.violations[:EVIDENCE_MAX])
 
 
 def write_verdict(run_dir: Path, outcome: Outcome) -> None:
@@ -149,35 +150,35 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
     except UsageError as error:  # a damaged version file counts as a damaged record
         damaged = str(error)
     sealed = _read_verdict_file(run_dir)
-    before = sealed.outcome
+    original = sealed.outcome
     if changed := damaged or _first_changed_file(sealed.files, digests(run_dir)):
         return Outcome(
-            slug=before.slug,
-            variant=before.variant,
-            toggles=before.toggles,
-            seed=before.seed,
-            scale=before.scale,
+            slug=original.slug,
+            variant=original.variant,
+            toggles=original.toggles,
+            seed=original.seed,
+            scale=original.scale,
             verdict="ERROR",
             violations=Violations(0, {}, ()),
             coverage={},
             metrics={},
-            duration_s=before.duration_s,
+            duration_s=original.duration_s,
             run_dir=str(run_dir),
             why=damaged or _first_broken_record(run_dir) or changed,
-            by_hand=before.by_hand,
-            unexpected_exits=before.unexpected_exits,
+            by_hand=original.by_hand,
+            unexpected_exits=original.unexpected_exits,
         )
-    again = judge(load(before.slug), run_dir, before.duration_s, before.why, before.unexpected_exits)
-    if again.verdict != "ERROR" and (again.verdict, again.violations.count) != (
-        before.verdict,
-        before.violations.count,
+    recomputed = judge(load(original.slug), run_dir, original.duration_s, original.why, original.unexpected_exits)
+    if recomputed.verdict != "ERROR" and (recomputed.verdict, recomputed.violations.count) != (
+        original.verdict,
+        original.violations.count,
     ):
         stored, computed = (
-            f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (before, again)
+            f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (original, recomputed)
         )
         mismatch = f"{VERDICT} has {stored}, but the records give {computed}"
-        return msgspec.structs.replace(again, verdict="ERROR", why=mismatch)
-    return again
+        return msgspec.structs.replace(recomputed, verdict="ERROR", why=mismatch)
+    return recomputed
 
 
 def _first_broken_record(run_dir: Path) -> str:
@@ -192,13 +193,13 @@ def _first_broken_record(run_dir: Path) -> str:
     return ""
 
 
-def _first_changed_file(then: dict[str, str], now: dict[str, str]) -> str:
-    for file in sorted({*then, *now}):
-        if file not in now:
+def _first_changed_file(stored: dict[str, str], current: dict[str, str]) -> str:
+    for file in sorted({*stored, *current}):
+        if file not in current:
             return f"{file}: is missing"
-        if file not in then:
+        if file not in stored:
             return f"{file}: was added after the verdict"
-        if then[file] != now[file]:
+        if stored[file] != current[file]:
             return f"{file}: was modified after the verdict"
     return ""
 
@@ -277,9 +278,9 @@ def find_counterpart(run_dir: Path) -> Path | None:
         return None
     was_broken = outcome.variant == "broken"
     others = sorted(run_dir.parent.glob(f"*-{outcome.slug}-{'canonical' if was_broken else 'broken'}"))
-    place = bisect(others, run_dir)
-    later = others[place:]
-    earlier = others[:place][::-1]
+    index = bisect(others, run_dir)
+    later = others[index:]
+    earlier = others[:index][::-1]
     for other in (*later, *earlier) if was_broken else (*earlier, *later):
         found = _read_outcome(other)
         if found is not None and (found.seed, found.scale) == (outcome.seed, outcome.scale):

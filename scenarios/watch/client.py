@@ -74,11 +74,11 @@ class RunSession:
 
     async def updates(self) -> AsyncIterator[tuple[RunUpdate, ...]]:
         """Yield batches of updates in order until the run ends. Raise `LostRun` if it ends without a verdict."""
-        judged = False
+        finished = False
         while batch := await self._connection.next():
-            judged = judged or any(isinstance(one, RunFinished) for one in batch)
+            finished = finished or any(isinstance(update, RunFinished) for update in batch)
             yield batch
-        if not judged and not self._closing:
+        if not finished and not self._closing:
             await self._wait_for_exit()
             raise LostRun(f"the run ended without a verdict: {launch.read_last_error(self._process.stderr)}")
 

@@ -38,10 +38,10 @@ def _of_column(run: RunView, number: LargeNumber) -> int | None:
     titles = [column.title for column in run.view.column]
     if number.column not in titles:
         return None
-    place = titles.index(number.column)
+    index = titles.index(number.column)
     if number.show == "bad":
-        return sum(rank_of_cell(run, name, place) < 0 for name in run.rows)
-    values = [cells[place].value for cells in run.rows.values() if place in cells]
+        return sum(rank_of_cell(run, name, index) < 0 for name in run.rows)
+    values = [cells[index].value for cells in run.rows.values() if index in cells]
     return len({format_value(value) for value in values}) if number.show == "distinct" else sum(map(int, values))
 
 
@@ -59,8 +59,8 @@ def _select_caption(run: RunView, demo: Demo) -> Caption | None:
     """Select the caption to show. A caption can be replaced only by one that comes later in the spec."""
     number = headline_number(run, demo.counter) or 0
     due: list[tuple[int, int]] = []  # (trigger time, index in the spec)
-    for index, sentence in enumerate(demo.say):
-        at_ns = _trigger_time_ns(run, sentence.on, number)
+    for index, caption in enumerate(demo.say):
+        at_ns = _trigger_time_ns(run, caption.on, number)
         if at_ns is not None:
             previous_ns = due[-1][0] if due else run.went_ns
             due.append((at_ns or previous_ns, index))
@@ -82,7 +82,7 @@ def _select_caption(run: RunView, demo: Demo) -> Caption | None:
 def due_captions(run: RunView, demo: Demo) -> tuple[Caption, ...]:
     """Return all captions whose trigger has occurred, in the order of the spec."""
     number = headline_number(run, demo.counter) or 0
-    return tuple(sentence for sentence in demo.say if _trigger_time_ns(run, sentence.on, number) is not None)
+    return tuple(caption for caption in demo.say if _trigger_time_ns(run, caption.on, number) is not None)
 
 
 def _number_with_spaces(number: int) -> str:
@@ -90,23 +90,23 @@ def _number_with_spaces(number: int) -> str:
     return f"{number:,}".replace(",", " ")
 
 
-def _trigger_time_ns(run: RunView, moment: str, number: int) -> int | None:
+def _trigger_time_ns(run: RunView, trigger: str, number: int) -> int | None:
     """Return when a trigger occurred: 0 if it has occurred at an unknown time, and None if it has not."""
-    if test := counter_comparison(moment):
+    if test := counter_comparison(trigger):
         return 0 if run.went_ns and evaluate_test(test, number) else None
-    kind, _, what = moment.partition(":")
-    moments: dict[str, Callable[[], Iterable[int]]] = {
+    kind, _, argument = trigger.partition(":")
+    trigger_times: dict[str, Callable[[], Iterable[int]]] = {
         "begin": lambda: [run.went_ns] if run.went_ns else [],
         "window": lambda: run.opens,
-        "fault": lambda: [fault.landed_ns for fault in run.faults if fault.do == what],
-        "after": lambda: [fault.ended_ns for fault in run.faults if fault.do == what and fault.ended_ns],
-        "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == what else [],
+        "fault": lambda: [fault.landed_ns for fault in run.faults if fault.do == argument],
+        "after": lambda: [fault.ended_ns for fault in run.faults if fault.do == argument and fault.ended_ns],
+        "verdict": lambda: [run.now_ns] if run.outcome is not None and run.outcome.verdict == argument else [],
     }
-    return min(moments[kind]() if kind in moments else _times_of_records(run, moment), default=None)
+    return min(trigger_times[kind]() if kind in trigger_times else _times_of_records(run, trigger), default=None)
 
 
-def _times_of_records(run: RunView, moment: str) -> Iterable[int]:
-    source = read_source(moment)
+def _times_of_records(run: RunView, trigger: str) -> Iterable[int]:
+    source = read_source(trigger)
     for key, at_ns in run.firsts.items():
         file, _, kind = key.partition(":")
         if source.is_of(file) and source.kind == kind:

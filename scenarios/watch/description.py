@@ -26,20 +26,20 @@ from scenarios.watch.tail import Tail
 
 
 def describe_run(
-    card: IncidentSpec, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
+    spec: IncidentSpec, params: Params, run_dir: Path, workload: Any, failpoints: tuple[str, ...] = ()
 ) -> RunDescription:
     """Build the message that describes a run. The items of `workload` name the table rows known in advance."""
     return RunDescription(
-        slug=card.slug,
+        slug=spec.slug,
         variant=params.variant,
         toggles=params.toggles,
         seed=params.seed,
         scale=params.scale,
         run_dir=str(run_dir),
-        duration_s=card.scenario.duration_s * params.scale,
+        duration_s=spec.scenario.duration_s * params.scale,
         processes=tuple(
             ProcessDescription(proc.name, proc.module, proc.client, bool(proc.start_on), proc.editor)
-            for proc in card.proc
+            for proc in spec.proc
         ),
         plan=tuple(
             PlannedFault(
@@ -49,42 +49,44 @@ def describe_run(
                 fault.why,
                 condition_holds(fault.when, params.toggles),
             )
-            for fault in card.fault
+            for fault in spec.fault
         ),
-        hot={toggle.name: toggle.values for toggle in card.toggle if toggle.hot},
-        view=card.view,
-        window=card.window,
-        rows=_rows(card, workload),
+        hot={setting.name: setting.values for setting in spec.toggle if setting.hot},
+        view=spec.view,
+        window=spec.window,
+        rows=_rows(spec, workload),
         failpoints=failpoints,
-        fills_time=card.scenario.usual_s[params.variant == "canonical"] >= card.scenario.duration_s,
+        fills_time=spec.scenario.usual_s[params.variant == "canonical"] >= spec.scenario.duration_s,
     )
 
 
-def _rows(card: IncidentSpec, workload: Any) -> tuple[str, ...]:
-    named = card.view.workload
-    if not named or not isinstance(workload, list):
+def _rows(spec: IncidentSpec, workload: Any) -> tuple[str, ...]:
+    id_field = spec.view.workload
+    if not id_field or not isinstance(workload, list):
         return ()
-    return tuple(str(item[named]) for item in workload[:LINES_MAX] if isinstance(item, dict) and named in item)
+    return tuple(str(item[id_field]) for item in workload[:LINES_MAX] if isinstance(item, dict) and id_field in item)
 
 
-def load_updates(card: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
+def load_updates(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
     """Return all messages of a recorded run. Raise `RecordsBroken` or `UsageError` for an invalid run directory."""
     with in_use(run_dir):
-        return _read_messages(card, run_dir)
+        return _read_messages(spec, run_dir)
 
 
-def _read_messages(card: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
+def _read_messages(spec: IncidentSpec, run_dir: Path) -> list[RunUpdate]:
     records = Records(run_dir)
     params = records.params()
-    news: list[RunUpdate] = [
-        describe_run(spec_for_settings(card, params.toggles), params, run_dir, records.truth().get("workload"))
+    updates: list[RunUpdate] = [
+        describe_run(spec_for_settings(spec, params.toggles), params, run_dir, records.truth().get("workload"))
     ]
     tail = Tail(run_dir)
     while more := tail.read_new():
-        news += more
-    newest = max((time_of(line) for batch in news if isinstance(batch, RecordLines) for line in batch.lines), default=0)
-    news.append(Clock(newest, 0))
+        updates += more
+    newest = max(
+        (time_of(line) for batch in updates if isinstance(batch, RecordLines) for line in batch.lines), default=0
+    )
+    updates.append(Clock(newest, 0))
     if (run_dir / VERDICT).is_file():
         outcome = replace(read_verdict(run_dir).outcome, run_dir=str(run_dir))  # the directory may have been moved
-        news.append(RunFinished(outcome))
-    return news
+        updates.append(RunFinished(outcome))
+    return updates

@@ -30,6 +30,8 @@ class Value(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
+    """One value in the broken run and in the fixed (`canonical`) run."""
+
     broken: Value
     canonical: Value
 
@@ -74,111 +76,111 @@ class Differences(msgspec.Struct, frozen=True):
     rule_words: dict[str, str] = {}
 
 
-def compare_runs(broken: RunView, canonical: RunView, cure: Sequence[str] = ()) -> Differences:
-    """Compare two runs that have verdicts. `cure` is the incident's minimal fix, as `SETTING=VALUE` strings."""
-    sides = broken, canonical
-    names = list(dict.fromkeys(name for run in sides for name in run.rows))
-    columns = broken.view.column if broken.view == canonical.view else ()
-    improved = {i: _improved_rows(sides, names, i) for i, column in enumerate(columns) if not column.strip}
+def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = ()) -> Differences:
+    """Compare two runs that have verdicts. `minimal_fix` is the incident's minimal fix, as `SETTING=VALUE` strings."""
+    runs = broken, fixed
+    names = list(dict.fromkeys(name for run in runs for name in run.rows))
+    columns = broken.view.column if broken.view == fixed.view else ()
+    improved = {i: _improved_rows(runs, names, i) for i, column in enumerate(columns) if not column.strip}
     better = {i: rows for i, rows in improved.items() if rows}
-    deciding = _with_reference_columns(columns, sorted(better, key=lambda i: -len(better[i])))
-    alike: dict[tuple[tuple[object, ...], ...], Row] = {}
+    decisive = _with_reference_columns(columns, sorted(better, key=lambda i: -len(better[i])))
+    similar: dict[tuple[tuple[object, ...], ...], Row] = {}
     for name in names:
         if any(name in found for found in better.values()):
-            changes = tuple(_change(sides, name, i) for i in deciding)
+            changes = tuple(_change(runs, name, i) for i in decisive)
             key = tuple(map(_similarity_key, changes))
-            row = alike.setdefault(key, Row((), changes))
-            alike[key] = msgspec.structs.replace(row, names=(*row.names, name))
-    harmed = [row for row in alike.values() if any(change.broken.rank < 0 for change in row.changes)]
-    rows = sorted(harmed or alike.values(), key=lambda row: _severity_key(row.changes))
+            row = similar.setdefault(key, Row((), changes))
+            similar[key] = msgspec.structs.replace(row, names=(*row.names, name))
+    bad_rows = [row for row in similar.values() if any(change.broken.rank < 0 for change in row.changes)]
+    rows = sorted(bad_rows or similar.values(), key=lambda row: _severity_key(row.changes))
     rows = rows if len(rows) <= ROWS_MAX else _with_ranges(rows)
     settings = {
-        name: (value, canonical.toggles.get(name, ""))
+        name: (value, fixed.toggles.get(name, ""))
         for name, value in broken.toggles.items()
-        if value != canonical.toggles.get(name)
+        if value != fixed.toggles.get(name)
     }
     return Differences(
         broken.view.title,
-        tuple(columns[i].title for i in deciding),
+        tuple(columns[i].title for i in decisive),
         tuple(rows),
         len(names),
-        _totals(sides),
+        _totals(runs),
         settings,
-        _rules(sides),
-        _sufficient_settings(settings, canonical, cure),
-        _texts(sides),
-        {rule.replace("_", " "): said for rule, said in broken.view.rules.items()},
+        _rules(runs),
+        _sufficient_settings(settings, fixed, minimal_fix),
+        _texts(runs),
+        {rule.replace("_", " "): label for rule, label in broken.view.rules.items()},
     )
 
 
-def _sufficient_settings(settings: Mapping[str, object], canonical: RunView, cure: Sequence[str]) -> tuple[str, ...]:
+def _sufficient_settings(settings: Mapping[str, object], fixed: RunView, minimal_fix: Sequence[str]) -> tuple[str, ...]:
     """Return the settings that made the fixed run pass: the minimal fix if it was applied, or the only difference."""
-    if canonical.outcome is None or canonical.outcome.verdict != "PASS":
+    if fixed.outcome is None or fixed.outcome.verdict != "PASS":
         return ()
-    parts = [one.partition("=") for one in cure]
-    if parts and all(canonical.toggles.get(name) == value for name, _, value in parts):
+    parts = [assignment.partition("=") for assignment in minimal_fix]
+    if parts and all(fixed.toggles.get(name) == value for name, _, value in parts):
         return tuple(name for name, _, _ in parts)
     return tuple(settings) if len(settings) == 1 else ()
 
 
-def _with_reference_columns(columns: Sequence[Column], deciding: Sequence[int]) -> list[int]:
+def _with_reference_columns(columns: Sequence[Column], decisive: Sequence[int]) -> list[int]:
     """Insert each column's `same_as` column before it."""
     titles = [column.title for column in columns]
     shown = []
-    for i in deciding:
+    for i in decisive:
         if columns[i].same_as:
             shown.append(titles.index(columns[i].same_as))
         shown.append(i)
     return list(dict.fromkeys(shown))
 
 
-def _improved_rows(sides: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
+def _improved_rows(runs: tuple[RunView, RunView], names: list[str], i: int) -> list[str]:
     """Return the rows that rank higher in column `i` of the fixed run, or [] if any row ranks lower."""
-    ranks = {name: (rank_of_cell(sides[0], name, i), rank_of_cell(sides[1], name, i)) for name in names}
+    ranks = {name: (rank_of_cell(runs[0], name, i), rank_of_cell(runs[1], name, i)) for name in names}
     if any(after < before for before, after in ranks.values()):
         return []
     return [name for name, (before, after) in ranks.items() if after > before]
 
 
-def _change(sides: tuple[RunView, RunView], name: str, i: int) -> Change:
-    broken, canonical = (
+def _change(runs: tuple[RunView, RunView], name: str, i: int) -> Change:
+    broken, fixed = (
         Value(
             format_cell(cell.value) if (cell := run.rows.get(name, {}).get(i)) is not None else "",
             rank_of_cell(run, name, i),
         )
-        for run in sides
+        for run in runs
     )
-    return _neutral_if_passed(sides, broken, canonical)
+    return _neutral_if_passed(runs, broken, fixed)
 
 
-def _neutral_if_passed(sides: tuple[RunView, RunView], broken: Value, canonical: Value) -> Change:
+def _neutral_if_passed(runs: tuple[RunView, RunView], broken: Value, fixed: Value) -> Change:
     """Make a value neutral if it is bad only in a fixed run that passed. A value that is bad in both runs is kept."""
-    passed = sides[1].outcome is not None and sides[1].outcome.verdict == "PASS"
-    harmless = passed and canonical.rank < 0 <= broken.rank
-    return Change(broken, msgspec.structs.replace(canonical, rank=0) if harmless else canonical)
+    passed = runs[1].outcome is not None and runs[1].outcome.verdict == "PASS"
+    harmless = passed and fixed.rank < 0 <= broken.rank
+    return Change(broken, msgspec.structs.replace(fixed, rank=0) if harmless else fixed)
 
 
 def _similarity_key(change: Change) -> tuple[object, ...]:
     """Return a key that is equal for similar changes: the same numbers, or any words of the same rank."""
-    sides = change.broken, change.canonical
-    return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in sides)
+    values = change.broken, change.canonical
+    return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in values)
 
 
 def _with_ranges(rows: Sequence[Row]) -> list[Row]:
     """Merge rows that differ only in their numbers, and show the numbers as ranges."""
-    alike: dict[tuple[object, ...], list[Row]] = {}
+    similar: dict[tuple[object, ...], list[Row]] = {}
     for row in rows:
-        sides = (side for change in row.changes for side in (change.broken, change.canonical))
-        alike.setdefault(tuple((side.rank, side.text.isdecimal() or side.text) for side in sides), []).append(row)
+        values = (side for change in row.changes for side in (change.broken, change.canonical))
+        similar.setdefault(tuple((side.rank, side.text.isdecimal() or side.text) for side in values), []).append(row)
     return [
         Row(
-            tuple(name for row in some for name in row.names),
+            tuple(name for row in group for name in row.names),
             tuple(
                 Change(_range([change.broken for change in changes]), _range([change.canonical for change in changes]))
-                for changes in zip(*(row.changes for row in some), strict=True)
+                for changes in zip(*(row.changes for row in group), strict=True)
             ),
         )
-        for some in alike.values()
+        for group in similar.values()
     ]
 
 
@@ -199,9 +201,10 @@ def _number(text: str) -> int:
     return int(text) if text.isdecimal() and len(text) < 10 else 0
 
 
-def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
-    outcomes = [run.outcome for run in sides if run.outcome is not None]
-    assert len(outcomes) == len(sides), "both are judged"
+def _totals(runs: tuple[RunView, RunView]) -> dict[str, Change]:
+    """Return the violation counts and the counters that differ between the runs."""
+    outcomes = [run.outcome for run in runs if run.outcome is not None]
+    assert len(outcomes) == len(runs), "both runs have a verdict"
     totals = {
         "violations": Change(
             *(Value(str(outcome.violations.count), -(outcome.verdict == "FAIL")) for outcome in outcomes)
@@ -209,33 +212,37 @@ def _totals(sides: tuple[RunView, RunView]) -> dict[str, Change]:
     }
     counters = {
         column.title: _neutral_if_passed(
-            sides, *(Value(format_cell(cell.value), rank_of(column, cell.compared)) for cell in (one, other))
+            runs,
+            *(Value(format_cell(cell.value), rank_of(column, cell.compared)) for cell in (broken_cell, fixed_cell)),
         )
-        for column, one, other in zip(sides[0].view.counter, sides[0].counters, sides[1].counters, strict=False)
-        if one.value != other.value and not (column.stage and _is_incidental(column, one, other))
+        for column, broken_cell, fixed_cell in zip(
+            runs[0].view.counter, runs[0].counters, runs[1].counters, strict=False
+        )
+        if broken_cell.value != fixed_cell.value
+        and not (column.stage and _is_incidental(column, broken_cell, fixed_cell))
     }
     return totals | dict(
         sorted(counters.items(), key=lambda counter: counter[1].broken.rank == counter[1].canonical.rank)
     )
 
 
-def _is_incidental(column: Column, broken: Cell, canonical: Cell) -> bool:
+def _is_incidental(column: Column, broken: Cell, fixed: Cell) -> bool:
     """Return whether a stage's difference is incidental: one run has no value, or the fixed run's is worse."""
-    if not (format_cell(broken.value) and format_cell(canonical.value)):
+    if not (format_cell(broken.value) and format_cell(fixed.value)):
         return True
-    return rank_of(column, canonical.compared) < rank_of(column, broken.compared)
+    return rank_of(column, fixed.compared) < rank_of(column, broken.compared)
 
 
-def _texts(sides: tuple[RunView, RunView]) -> Texts | None:
-    if not sides[0].view.texts or sides[0].view != sides[1].view:
+def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
+    if not runs[0].view.texts or runs[0].view != runs[1].view:
         return None
-    columns = sides[0].view.column
-    shown = next(i for i, column in enumerate(columns) if column.title == sides[0].view.texts)
+    columns = runs[0].view.column
+    shown = next(i for i, column in enumerate(columns) if column.title == runs[0].view.texts)
     typed = next((i for i, column in enumerate(columns) if read_measure(column)[0] == "words"), -1)
-    broken, canonical = (_words_by_row(run, shown) for run in sides)
-    written, same = (_words_by_row(run, typed) for run in sides)
-    found = Texts({name: text for name, text in written.items() if same.get(name) == text}, broken, canonical)
-    return found if len({*broken.values(), *canonical.values()}) > 1 else None
+    broken, fixed = (_words_by_row(run, shown) for run in runs)
+    typed_broken, typed_fixed = (_words_by_row(run, typed) for run in runs)
+    found = Texts({name: text for name, text in typed_broken.items() if typed_fixed.get(name) == text}, broken, fixed)
+    return found if len({*broken.values(), *fixed.values()}) > 1 else None
 
 
 def _words_by_row(run: RunView, i: int) -> dict[str, str]:
@@ -243,26 +250,30 @@ def _words_by_row(run: RunView, i: int) -> dict[str, str]:
     return {name: format_value(cells[i].value) for name, cells in run.rows.items() if i in cells}
 
 
-def _rules(sides: tuple[RunView, RunView]) -> dict[str, Change]:
+def _rules(runs: tuple[RunView, RunView]) -> dict[str, Change]:
     """Return each rule's violation count in both runs, most frequent in the broken run first."""
-    broken, canonical = ({} if run.outcome is None else run.outcome.violations.by_rule for run in sides)
+    broken, fixed = ({} if run.outcome is None else run.outcome.violations.by_rule for run in runs)
     return {
         rule.replace("_", " "): _neutral_if_passed(
-            sides, *(Value(str(count), -(count > 0)) for count in (broken.get(rule, 0), canonical.get(rule, 0)))
+            runs, *(Value(str(count), -(count > 0)) for count in (broken.get(rule, 0), fixed.get(rule, 0)))
         )
-        for rule in sorted({**broken, **canonical}, key=lambda rule: -broken.get(rule, 0))
+        for rule in sorted({**broken, **fixed}, key=lambda rule: -broken.get(rule, 0))
     }
 
 
-def bad_in_both_runs(broken: RunView, canonical: RunView) -> frozenset[tuple[str, int]]:
+def bad_in_both_runs(broken: RunView, fixed: RunView) -> frozenset[tuple[str, int]]:
     """Return the cells (row, column) and counters ("", index) that are bad in both runs, so caused by the fault."""
-    if broken.view != canonical.view:
+    if broken.view != fixed.view:
         return frozenset()
     cells = {(name, i) for name in broken.rows for i in broken.rows[name]}
-    counters = zip(broken.view.counter, broken.counters, canonical.counters, strict=False)
+    counters = zip(broken.view.counter, broken.counters, fixed.counters, strict=False)
     return frozenset(
-        {cell for cell in cells if rank_of_cell(broken, *cell) < 0 and rank_of_cell(canonical, *cell) < 0}
-        | {("", i) for i, (one, *both) in enumerate(counters) if all(rank_of(one, cell.compared) < 0 for cell in both)}
+        {cell for cell in cells if rank_of_cell(broken, *cell) < 0 and rank_of_cell(fixed, *cell) < 0}
+        | {
+            ("", i)
+            for i, (counter, *both) in enumerate(counters)
+            if all(rank_of(counter, cell.compared) < 0 for cell in both)
+        }
     )
 
 
@@ -284,7 +295,7 @@ def rank_of_cell(run: RunView, name: str, i: int) -> int:
     if i not in cells:
         return 0
     if column.same_as:
-        other = cells.get([one.title for one in run.view.column].index(column.same_as))
+        other = cells.get([candidate.title for candidate in run.view.column].index(column.same_as))
         if other is not None:
             return 1 if cells[i].compared == other.compared else -1
     return rank_of(column, cells[i].compared)

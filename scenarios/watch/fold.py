@@ -38,14 +38,14 @@ _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "en
 _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
 
 
-def fold_all(run: s.RunView, news: Iterable[RunUpdate]) -> s.RunView:
+def fold_all(run: s.RunView, updates: Iterable[RunUpdate]) -> s.RunView:
     """Return the view after applying the messages in order."""
-    for one in news:
-        match one:
+    for update in updates:
+        match update:
             case RunDescription():
-                run = _opened(run, one)
+                run = _fold_description(run, update)
             case RecordLines():
-                run = _fold_lines(run, one)
+                run = _fold_lines(run, update)
             case Clock(mono_ns=now_ns, behind=behind, stood_ns=stood_ns):
                 run = replace(run, now_ns=max(run.now_ns, now_ns), behind=behind, stood_ns=stood_ns)
             case CommandResponse(request=request, ok=ok, text=text):
@@ -55,7 +55,7 @@ def fold_all(run: s.RunView, news: Iterable[RunUpdate]) -> s.RunView:
     return run
 
 
-def _opened(run: s.RunView, opened: RunDescription) -> s.RunView:
+def _fold_description(run: s.RunView, opened: RunDescription) -> s.RunView:
     empty = tuple(
         s.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
         for counter in opened.view.counter
@@ -76,23 +76,26 @@ def _opened(run: s.RunView, opened: RunDescription) -> s.RunView:
 def _fold_lines(run: s.RunView, batch: RecordLines) -> s.RunView:
     match batch.file:
         case "phases.jsonl":
-            return _each(run, batch, _fold_phase)
+            return _fold_each_line(run, batch, _fold_phase)
         case "supervisor.jsonl":
-            return _each(run, batch, _fold_process_event)
+            return _fold_each_line(run, batch, _fold_process_event)
         case "faults.jsonl":
-            return _each(run, batch, _fold_fault)
+            return _fold_each_line(run, batch, _fold_fault)
     return _fold_records(run, batch) if batch.file.partition("/")[0] in KINDS else run
 
 
-def _each(run: s.RunView, batch: RecordLines, take: Callable[[s.RunView, dict[str, Any]], s.RunView]) -> s.RunView:
+def _fold_each_line(
+    run: s.RunView, batch: RecordLines, fold_line: Callable[[s.RunView, dict[str, Any]], s.RunView]
+) -> s.RunView:
     for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
-            run = take(run, line)
+            run = fold_line(run, line)
             run = replace(run, now_ns=max(run.now_ns, line["mono_ns"]))
     return run
 
 
 def _fold_phase(run: s.RunView, line: dict[str, Any]) -> s.RunView:
+    """Apply a line of `phases.jsonl`. A manual run logs "stands" for a question and "goes on" for its answer."""
     phase = str(line.get("phase", ""))
     if phase == "stands":
         return replace(run, asks=tuple(msgspec.convert(line["asks"], tuple[s.AskedFault, ...])))
@@ -117,6 +120,7 @@ def _fold_process_event(run: s.RunView, line: dict[str, Any]) -> s.RunView:
 
 
 def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
+    """Apply a line of `faults.jsonl`. `scenarios.faults.log` describes its phases."""
     step = line.get("step", -1)
     do = str(line.get("do", ""))
     target = str(line.get("target", ""))
@@ -135,8 +139,8 @@ def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
             ),
         )
     if do == "set" and "=" in target:
-        toggle, _, value = target.partition("=")
-        run = replace(run, toggles={**run.toggles, toggle: value})
+        setting, _, value = target.partition("=")
+        run = replace(run, toggles={**run.toggles, setting: value})
     who = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
     ms = line.get("ms")
     instant = do in _INSTANT_FAULTS or (do == "reset" and ms is None)
@@ -145,16 +149,16 @@ def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
 
 
 def _change_last_fault(
-    faults: tuple[s.FaultSeen, ...], which: tuple[int, str, str], become: Callable[[s.FaultSeen], s.FaultSeen]
+    faults: tuple[s.FaultSeen, ...], identity: tuple[int, str, str], change: Callable[[s.FaultSeen], s.FaultSeen]
 ) -> tuple[s.FaultSeen, ...]:
-    """Apply `become` to the newest active fault that matches `which`: (step, action, target)."""
-    lasting = [
-        i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == which and not fault.ended_ns
+    """Apply `change` to the newest active fault that matches `identity`: (step, action, target)."""
+    active = [
+        i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == identity and not fault.ended_ns
     ]
-    if not lasting:
+    if not active:
         return faults
-    place = lasting[-1]
-    return (*faults[:place], become(faults[place]), *faults[place + 1 :])
+    index = active[-1]
+    return (*faults[:index], change(faults[index]), *faults[index + 1 :])
 
 
 # ---- ledgers, histories, traces --------------------------------------------------------------------------------------
@@ -173,7 +177,7 @@ def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
     beats = dict(run.beats)
     before = dict(run.before)
     now_ns = run.now_ns
-    asked = dict(run.asked.get(batch.file, {}))
+    open_requests = dict(run.asked.get(batch.file, {}))
     touched: set[str] = set()
     for line in batch.lines:
         kind = kind_of(batch.file, line)
@@ -187,13 +191,15 @@ def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
             if (part := column_part_for(counter, batch.file, kind, line)) is not None:
                 counted[i] = _cell_after_record(part, kind, counted[i], line, at_ns)
                 marks |= _is_event(part, f"{key}+{i}", "", line, before)
-        outcome_of = _row_of_outcome(asked, line, kind, view.rows) if batch.file.startswith("history/") else None
+        request_row = (
+            _row_of_outcome(open_requests, line, kind, view.rows) if batch.file.startswith("history/") else None
+        )
         for i, column in columns:
             part = column_part_for(column, batch.file, kind, line)
             if part is not None:
                 found = field(line, part.row or view.rows)
-                name = str(found if found is not None else outcome_of)
-                if found is None and outcome_of is None:  # the record belongs to no row
+                name = str(found if found is not None else request_row)
+                if found is None and request_row is None:  # the record belongs to no row
                     continue
                 if name not in rows and len(rows) >= s.ROWS_MAX:
                     left_out += 1
@@ -215,7 +221,7 @@ def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
         beats=beats,
         before=before,
         now_ns=now_ns,
-        asked={**run.asked, batch.file: asked} if asked or batch.file in run.asked else run.asked,
+        asked={**run.asked, batch.file: open_requests} if open_requests or batch.file in run.asked else run.asked,
     )
     run = _with_curves(run, batch) if view.curve else run
     return _with_window(_with_traces(run, batch) if batch.file.startswith("trace/") else run, batch)
@@ -252,17 +258,17 @@ def _with_counts(before: tuple[s.Cell, ...], lines: list[dict[str, Any]]) -> tup
     return tuple(s.Cell(counts[beat], beat) for beat in beats[len(early) :])
 
 
-def _row_of_outcome(asked: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
-    """Return the row of a completion, which may hold only an error. Record the rows of invocations in `asked`."""
+def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
+    """Return the row of a completion, which may hold only an error. Add the rows of invocations to `open_requests`."""
     index = line.get("index")
     if not isinstance(index, int):
         return None
     if kind == "invoke":
         name = field(line, rows)
-        if name is not None and len(asked) < s.ROWS_MAX:
-            asked[index] = str(name)
+        if name is not None and len(open_requests) < s.ROWS_MAX:
+            open_requests[index] = str(name)
         return None
-    return asked.pop(index, None)
+    return open_requests.pop(index, None)
 
 
 def time_of(line: dict[str, Any]) -> int:
@@ -274,10 +280,10 @@ def time_of(line: dict[str, Any]) -> int:
 def _with_beat(beats: tuple[int, ...], beat: int) -> tuple[int, ...]:
     if beats and beats[-1] == beat:
         return beats
-    place = bisect_left(beats, beat)
-    if place < len(beats) and beats[place] == beat:
+    index = bisect_left(beats, beat)
+    if index < len(beats) and beats[index] == beat:
         return beats
-    return (*beats[:place], beat, *beats[place:])[-s.BEATS_MAX :]
+    return (*beats[:index], beat, *beats[index:])[-s.BEATS_MAX :]
 
 
 def _cell_after_record(
@@ -294,7 +300,7 @@ def _cell_after_record(
 
 
 def _is_event(
-    part: Column | Stage, place: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]
+    part: Column | Stage, key: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]
 ) -> bool:
     """Return whether the timeline marks this record: it is counted, or its value has changed. Update `before`."""
     if isinstance(part, Column) and read_measure(part)[0] != "newest":
@@ -302,28 +308,29 @@ def _is_event(
     value = stage_text(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
     if isinstance(value, int | float | dict):
         return False  # a gauge, which is reported repeatedly
-    now = row, format_value(value)
-    changed = before.get(place) != now
-    before[place] = now
+    current = row, format_value(value)
+    changed = before.get(key) != current
+    before[key] = current
     return changed
 
 
 def _cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
-    how, name = read_measure(column)
+    """Apply the column's `show` function to one more record."""
+    function, name = read_measure(column)
     newest_ns = max(at_ns, before.at_ns if before is not None else 0)
     old = before.value if before is not None else None
-    if how == "count":
+    if function == "count":
         return s.Cell((old or 0) + 1, newest_ns)
-    if how == "repeats":
-        said_now = format_value([field(line, one) for one in name.split()])
+    if function == "repeats":
+        values = format_value([field(line, field_name) for field_name in name.split()])
         known = before.known if before is not None else frozenset()
-        return s.Cell((old or 0) + (said_now in known), newest_ns, known | {said_now})
+        return s.Cell((old or 0) + (values in known), newest_ns, known | {values})
     value = field(line, name)
-    if how == "sum":
+    if function == "sum":
         return s.Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
-    if how == "each":
+    if function == "each":
         return s.Cell(f"{old or ''}{format_value(value)[:1]}"[-s.EACH_MAX :], newest_ns)
-    if how == "words":
+    if function == "words":
         return s.Cell(f"{old or ''} {format_value(value)}".lstrip()[: s.WORDS_CHARS_MAX], newest_ns)
     return s.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
 

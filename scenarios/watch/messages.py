@@ -55,6 +55,8 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
     """The first message, which describes the run.
 
     Attributes:
+        toggles: The settings at the start of the run.
+        plan: The faults in the incident spec.
         hot: The settings that can change during the run, with their allowed values.
         rows: The table rows that are known in advance.
         failpoints: The failpoints that an operator may arm, such as "pay.before_charge@w1".
@@ -100,7 +102,7 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
 
 
 class CommandResponse(msgspec.Struct, frozen=True, array_like=True, tag="answered"):
-    """The response to an `CommandRequest`. `ok` means that the command was issued; its effect may come later."""
+    """The response to a `CommandRequest`. `ok` means that the command was issued; its effect may come later."""
 
     request: int
     ok: bool

@@ -29,37 +29,39 @@ class Playback:
         over: Whether every record has been returned.
     """
 
-    def __init__(self, news: Iterable[RunUpdate]) -> None:
-        news = tuple(news)
-        whole = fold_all(RunView(), news)
-        self.went_ns = whole.went_ns
-        self.scale = whole.opened.scale if whole.opened is not None else 1.0
-        self._first = [one for one in news if not isinstance(one, RecordLines | Clock | RunFinished)]
-        self._last = [one for one in news if isinstance(one, RunFinished)]
-        self._lines = sorted(_lines(one for one in news if isinstance(one, RecordLines)), key=lambda line: line.at_ns)
+    def __init__(self, updates: Iterable[RunUpdate]) -> None:
+        updates = tuple(updates)
+        final_view = fold_all(RunView(), updates)
+        self.went_ns = final_view.went_ns
+        self.scale = final_view.opened.scale if final_view.opened is not None else 1.0
+        self._first = [update for update in updates if not isinstance(update, RecordLines | Clock | RunFinished)]
+        self._last = [update for update in updates if isinstance(update, RunFinished)]
+        self._lines = sorted(
+            _lines(update for update in updates if isinstance(update, RecordLines)), key=lambda line: line.at_ns
+        )
         self._end_ns = max((line.at_ns for line in self._lines), default=0)
-        self._at = 0
+        self._position = 0
         self.over = False
 
     def advance_to(self, at_ns: int) -> tuple[RunUpdate, ...]:
         """Advance to `at_ns` and return the messages since the previous call."""
-        begin = self._at
-        while self._at < len(self._lines) and self._lines[self._at].at_ns <= at_ns:
-            self._at += 1
+        begin = self._position
+        while self._position < len(self._lines) and self._lines[self._position].at_ns <= at_ns:
+            self._position += 1
         batch = [
             RecordLines(file, lines[0].number, tuple(line.line for line in lines))
-            for file, lines in _by_file(self._lines[begin : self._at])
+            for file, lines in _by_file(self._lines[begin : self._position])
         ]
         first = self._first
         self._first = []
-        self.over = self._at == len(self._lines)
+        self.over = self._position == len(self._lines)
         return (*first, *batch, Clock(min(at_ns, self._end_ns), 0), *(self._last if self.over else ()))
 
 
-def _lines(news: Iterable[RecordLines]) -> Iterator[_Line]:
+def _lines(updates: Iterable[RecordLines]) -> Iterator[_Line]:
     """Yield the lines with timestamps that never decrease within a file, so that sorting keeps each file's order."""
     newest: dict[str, int] = {}
-    for batch in news:
+    for batch in updates:
         for number, line in enumerate(batch.lines, batch.first):
             newest[batch.file] = max(newest.get(batch.file, 0), time_of(line))
             yield _Line(newest[batch.file], batch.file, number, line)

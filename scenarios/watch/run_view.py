@@ -80,6 +80,8 @@ class FaultSeen(msgspec.Struct, frozen=True):
 
     Attributes:
         step: Its step in the fault plan, or -1 for a manual fault.
+        do: The fault type, such as "pause"; `on` is its trigger and `ms` its duration.
+        landed_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: How often an armed fault has been triggered.
         who: The affected processes, if `target` is a role.
@@ -115,6 +117,8 @@ class AskedFault(msgspec.Struct, frozen=True):
 
 
 class Answer(msgspec.Struct, frozen=True):
+    """The response to a command. `request` is the number of the command."""
+
     request: int
     ok: bool
     text: str
@@ -126,6 +130,9 @@ class RunView(msgspec.Struct, frozen=True):
     `counts`, `firsts` and `beats` are keyed by file and record kind, such as "ledger/payd.jsonl:charged".
 
     Attributes:
+        opened: The description of the run; None until the first message arrives.
+        toggles: The current settings.
+        marks: The most recent trace events.
         behind: Bytes of records that the run has not sent yet.
         rows: The table: each row's cells by column index.
         asked: For each history file, the row of each operation that has no outcome yet, by operation index.
@@ -175,6 +182,7 @@ class RunView(msgspec.Struct, frozen=True):
 
     @property
     def over(self) -> bool:
+        """Whether the run has ended, with or without a verdict."""
         return self.outcome is not None or bool(self.lost)
 
     @property
@@ -235,7 +243,7 @@ def window_position(run: RunView, fault: FaultSeen) -> WindowPosition | None:
     if window is None or fault.target != window.process:
         return None
     windows = windows_of(run)
-    last = next((one for one in reversed(windows) if one[0] <= fault.landed_ns), None)
+    last = next((period for period in reversed(windows) if period[0] <= fault.landed_ns), None)
     if last is None:
         return WindowPosition("before", windows[0][0] - fault.landed_ns if windows else None)
     if last[1] and fault.landed_ns > last[1]:

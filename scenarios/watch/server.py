@@ -39,25 +39,25 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
     Args:
         work: The run's private directory, which holds the socket.
         records: The directory of the record files.
-        opened: The first message to each client.
-        obey: Executes a command line and returns the response text, or raises `UsageError`.
-        stood_ns: Returns how long the current freeze has lasted.
+        description: The first message to each client.
+        execute: Executes a command line and returns the response text, or raises `UsageError`.
+        frozen_ns: Returns how long the current freeze has lasted.
     """
 
     def __init__(
         self,
         work: Path,
         records: Path,
-        opened: RunDescription,
-        obey: Callable[[str], str],
-        stood_ns: Callable[[], int] = int,
+        description: RunDescription,
+        execute: Callable[[str], str],
+        frozen_ns: Callable[[], int] = int,
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
         self.path = str(work / SOCKET)
         self._records = records
-        self._opened = opened
-        self._execute = obey
-        self.frozen_ns = stood_ns
+        self._description = description
+        self._execute = execute
+        self.frozen_ns = frozen_ns
         self._poll_timer: asyncio.TimerHandle | None = None
 
     async def open(self) -> None:
@@ -82,10 +82,10 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
                 for client in self.clients:
                     tasks.create_task(client.send_remaining_records())
 
-    async def end(self, judged: RunFinished) -> None:
+    async def end(self, finished: RunFinished) -> None:
         """Send the verdict and disconnect every client."""
         for client in self.clients:
-            client.send(RUN_UPDATES, judged)
+            client.send(RUN_UPDATES, finished)
         await self.disconnect_clients(_FINAL_SEND_WITHIN_S)
 
     # ---- called by connections ----------------------------------------------------------------------------------
@@ -95,14 +95,14 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
         if self.full:
             return None
         self.attach(client)
-        client.send(RUN_UPDATES, self._opened)
+        client.send(RUN_UPDATES, self._description)
         return Tail(self._records)
 
-    def respond(self, ask: CommandRequest) -> CommandResponse:
+    def respond(self, command: CommandRequest) -> CommandResponse:
         try:
-            return CommandResponse(ask.request, ok=True, text=self._execute(ask.text))
+            return CommandResponse(command.request, ok=True, text=self._execute(command.text))
         except UsageError as error:
-            return CommandResponse(ask.request, ok=False, text=str(error))
+            return CommandResponse(command.request, ok=False, text=str(error))
 
 
 class _ClientConnection(FramedConnection[CommandRequest]):

@@ -31,7 +31,7 @@ class Tail:
 
     def __init__(self, root: Path) -> None:
         self._root = root
-        self._read: dict[str, tuple[int, int]] = {}  # the bytes and lines already returned from each file
+        self._positions: dict[str, tuple[int, int]] = {}  # the bytes and lines already returned from each file
 
     def read_new(self) -> list[RecordLines]:
         """Return the new lines, as at most one message per file."""
@@ -39,7 +39,7 @@ class Tail:
 
     def unread_bytes(self) -> int:
         """Return the number of bytes that are written but not yet returned."""
-        return sum((self._root / file).stat().st_size - self._read.get(file, (0, 0))[0] for file in self._files())
+        return sum((self._root / file).stat().st_size - self._positions.get(file, (0, 0))[0] for file in self._files())
 
     def _files(self) -> Iterator[str]:
         yield from (file for file in _TOP_LEVEL_FILES if (self._root / file).is_file())
@@ -47,20 +47,20 @@ class Tail:
             yield from (f"{folder}/{path.name}" for path in sorted((self._root / folder).glob("*.jsonl")))
 
     def _next(self, file: str) -> RecordLines | None:
-        done, lines_done = self._read.get(file, (0, 0))
-        if (self._root / file).stat().st_size == done:
+        offset, lines_done = self._positions.get(file, (0, 0))
+        if (self._root / file).stat().st_size == offset:
             return None
         with open_file(self._root / file, sys.maxsize) as opened:
-            opened.seek(done)
+            opened.seek(offset)
             chunk = opened.read(CHUNK_BYTES)
-        whole = chunk[: chunk.rfind(b"\n") + 1].splitlines(keepends=True)[:LINES_MAX]
-        if not whole:
+        complete_lines = chunk[: chunk.rfind(b"\n") + 1].splitlines(keepends=True)[:LINES_MAX]
+        if not complete_lines:
             return None
-        self._read[file] = (done + sum(map(len, whole)), lines_done + len(whole))
-        return RecordLines(file, lines_done + 1, tuple(map(_object, whole)))
+        self._positions[file] = (offset + sum(map(len, complete_lines)), lines_done + len(complete_lines))
+        return RecordLines(file, lines_done + 1, tuple(map(_decode_object, complete_lines)))
 
 
-def _object(raw: bytes) -> dict[str, Any]:
+def _decode_object(raw: bytes) -> dict[str, Any]:
     try:
         return _decoder.decode(raw)
     except UNDECODABLE:

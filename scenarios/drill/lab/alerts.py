@@ -74,9 +74,9 @@ class LabAlertMonitor:
 
     def evaluate(self, view: ClusterView) -> list[LabAlert]:
         """Return the alerts whose condition has held long enough to fire."""
-        found = {alarm.kind: alarm for alarm in self._current_alerts(view)}
+        found = {alert.kind: alert for alert in self._current_alerts(view)}
         self._since = {kind: self._since.get(kind, view.now_us) for kind in found}
-        return [alarm for kind, alarm in found.items() if view.now_us - self._since[kind] >= LASTING_US[kind]]
+        return [alert for kind, alert in found.items() if view.now_us - self._since[kind] >= LASTING_US[kind]]
 
     def _current_alerts(self, view: ClusterView) -> Iterator[LabAlert]:
         """Yield an alert for each condition that holds at this instant."""
@@ -87,7 +87,7 @@ class LabAlertMonitor:
             nodes = [node for node, count in suspected.items() if count == most]
             yield LabAlert("suspected", most, f"{join_nodes(nodes)} suspected by {most} nodes")
         if behind := {node: count for node, count in entries_behind(view).items() if count > LAG_MAX}:
-            node, count = max(behind.items(), key=lambda one: one[1])
+            node, count = max(behind.items(), key=lambda item: item[1])
             yield LabAlert("lag", count, f"{node} is {count} log entries behind the leader")
 
     def _client_alerts(self, ops: OpsCounted) -> Iterator[LabAlert]:
@@ -102,11 +102,11 @@ class LabAlertMonitor:
         if ops.p99_us > max(SLOW_US, LATENCY_FACTOR_MAX * (baseline_us := median(self._baseline_p99_us or [0]))):
             baseline = f" (baseline {baseline_us / MS:.0f} ms)" if baseline_us else ""
             yield LabAlert("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{baseline}")
-        if sent and succeeded < THROUGHPUT_SHARE_MIN * (usual := median(self._baseline_succeeded or [0])):
+        if sent and succeeded < THROUGHPUT_SHARE_MIN * (baseline_succeeded := median(self._baseline_succeeded or [0])):
             yield LabAlert(
                 "throughput",
                 succeeded,
-                f"{succeeded} successful requests in {WINDOW_US // SECOND} s (baseline {usual:.0f})",
+                f"{succeeded} successful requests in {WINDOW_US // SECOND} s (baseline {baseline_succeeded:.0f})",
             )
 
     def _window_counts(self, ops: OpsCounted) -> tuple[int, int]:
@@ -123,19 +123,19 @@ class LabAlertMonitor:
 def suspicions(view: ClusterView) -> Counter[NodeId]:
     """Count how many nodes suspect each voter, for voters that at least two suspect."""
     voters = frozenset(view.lab.voters) if view.lab is not None else frozenset()
-    dead = Counter(
+    suspected = Counter(
         belief.node
         for state in recent_states(view)
         for belief in state.beliefs
         if not belief.alive and belief.node in voters
     )
-    return Counter({node: count for node, count in sorted(dead.items()) if count > 1})
+    return Counter({node: count for node, count in sorted(suspected.items()) if count > 1})
 
 
 def entries_behind(view: ClusterView) -> dict[NodeId, int]:
     """Return the number of entries that each voter has not acknowledged, according to the newest leader."""
-    leading = [state for state in recent_states(view) if state.role == "leader"]
-    leader = max(leading, key=lambda state: state.term, default=None)
+    leaders = [state for state in recent_states(view) if state.role == "leader"]
+    leader = max(leaders, key=lambda state: state.term, default=None)
     voters = view.lab.voters if view.lab is not None else ()
     if leader is None:
         return {}

@@ -45,20 +45,20 @@ RESTART_DOWNTIME = "300ms"
 
 
 class LabDriver:
-    """A `Driver` that runs a five-node lab. `card` and `plan` come from `scenarios.drill.lab.faults`."""
+    """A `Driver` that runs a five-node lab. `spec` and `plan` come from `scenarios.drill.lab.faults`."""
 
     needs_comparison = False
 
     def __init__(
         self,
-        card: IncidentSpec,
+        spec: IncidentSpec,
         plan: Plan,
         scale: float,
         journal: Journal,
         observer: LabObserver,
         monitor: LabAlertMonitor,
     ) -> None:
-        self._card = card
+        self._spec = spec
         self._plan = plan
         self._scale = scale
         self._journal = journal
@@ -79,7 +79,7 @@ class LabDriver:
 
     @property
     def settings(self) -> dict[str, str]:
-        return self._card.variant_settings("broken")
+        return self._spec.variant_settings("broken")
 
     def resume_state(self) -> ResumeState | None:
         """Return None: the cluster does not outlive the drill's process."""
@@ -102,25 +102,26 @@ class LabDriver:
         try:
             async with asyncio.TaskGroup() as tasks:
                 self._tasks = tasks
-                follower = tasks.create_task(self._follow_lab())
+                event_task = tasks.create_task(self._follow_lab())
                 await self._wait_for_leader()
                 self._up = True
                 yield
                 self._up = False
-                for task in (follower, *self._background):
+                for task in (event_task, *self._background):
                     task.cancel()
         finally:
             await self._session.close(end=True)
 
     async def _wait_for_leader(self) -> None:
         until_s = time.monotonic() + READY_WITHIN_S
-        while not any(not reign.ended_us for reign in self._view.reigns):
+        while not any(not term.ended_us for term in self._view.reigns):
             if time.monotonic() > until_s:
                 raise EnvironmentFailed(f"the lab elected no leader within {READY_WITHIN_S:.0f} s")
             await asyncio.sleep(0.05)
         await asyncio.sleep(SETTLE_S)
 
     async def _follow_lab(self) -> None:
+        """Update the cluster view from the lab's events. Raise `EnvironmentFailed` if the lab stops."""
         async for events in self._session.events():
             before_us = self._view.now_us
             self._view = fold_all(self._view, events)
@@ -145,6 +146,7 @@ class LabDriver:
     # ---- batches
 
     async def run_batch(self, batch: Batch) -> BatchResult:
+        """Observe the cluster for one batch. The first affected batch injects the fault."""
         began_s = self._journal.batch_began_s = time.monotonic()
         self._observer.begin(self._view)
         self._firing_us = 0
@@ -152,8 +154,8 @@ class LabDriver:
         if batch.struck and not self._fault_injected:
             await self._inject_planned_fault()
         await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
-        took_s = time.monotonic() - began_s
-        succeeded_per_s = (self._succeeded - succeeded_before) / took_s
+        elapsed_s = time.monotonic() - began_s
+        succeeded_per_s = (self._succeeded - succeeded_before) / elapsed_s
         if not batch.struck:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         self._observations[batch.number] = self._observer.snapshot()
@@ -167,7 +169,7 @@ class LabDriver:
             violations,
             self.settings,
             "",
-            self._card.drill.shown_by,
+            self._spec.drill.shown_by,
             round(min(1.0, succeeded_per_s / max(1e-9, self._baseline_per_s)), 3),
         )
 
@@ -181,7 +183,7 @@ class LabDriver:
         self._fault_injected = True
         node = self._fault.nodes[0]
         for _ in range(TRANSFERS_MAX if self._fault.kind == "far" else 0):
-            if any(reign.node == node for reign in self._view.reigns if not reign.ended_us):
+            if any(term.node == node for term in self._view.reigns if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
             await asyncio.sleep(TRANSFER_S)
@@ -215,10 +217,10 @@ class LabDriver:
         self._spawn(self._submit_operation("restart", name))
         return "applied immediately"
 
-    def inject(self, line: str, answer: Answer) -> str:
+    def inject(self, line: str, on_result: Answer) -> str:
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
-        self._spawn(self._submit_injection(line, answer))
+        self._spawn(self._submit_injection(line, on_result))
         return f"injecting: {line}"
 
     def _require_running(self) -> None:
@@ -228,18 +230,18 @@ class LabDriver:
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._background.append(self._tasks.create_task(work))
 
-    async def _submit_injection(self, line: str, answer: Answer) -> None:
+    async def _submit_injection(self, line: str, on_result: Answer) -> None:
         await self._session.submit(line)
-        answer(f"sent to the lab: {line}")
+        on_result(f"sent to the lab: {line}")
         self._journal.add_remark("inject", line)
 
     async def _repair(self, diagnosis: DrillAction, index: int) -> None:
         """Wait for the crew, heal the lab if the diagnosis is right, and store the result in action number `index`."""
         await asyncio.sleep(CREW_S * self._scale)
-        right = diagnosis.answer_id == self._fault.id
-        if right:
+        correct = diagnosis.answer_id == self._fault.id
+        if correct:
             await self._session.submit("heal")
-        result = "fault repaired" if right else "no such fault found"
+        result = "fault repaired" if correct else "no such fault found"
         self._observer.write("crew", f"{result}: {diagnosis.what}", self._view.now_us)
         actions = self._journal.actions
         actions[index] = replace(actions[index], effect=f"repair crew: {result}", since_s=self._journal.now_s())

@@ -53,6 +53,7 @@ class FaultKind(msgspec.Struct, frozen=True):
     steps: int = 1
 
 
+# The keys are part of the stored answer ids: "hung" is a stalled disk, "apart" a partition and "far" a slow leader.
 KINDS = {
     "stopped": FaultKind(
         one="Hung process on {nodes}",
@@ -171,11 +172,11 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     fault = pick_fault(seed)
     rules = LEVELS[level]
     rng = random.Random(f"{seed}/{LAB}/{level}")
-    quiet = rng.randint(2, 3)
-    count = max(batches or rules.batches, quiet + 1)
+    baseline_batches = rng.randint(2, 3)
+    count = max(batches or rules.batches, baseline_batches + 1)
     choices = [fault.choice, *_wrong_choices(fault, rng)[: rules.answers - 2], FALSE_ALARM]
     rng.shuffle(choices)
-    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > quiet) for k in range(1, count + 1))
+    batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
         LAB,
         seed,
@@ -191,12 +192,12 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
 
 def _wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
     """Return wrong answers, alternating between another fault on the same nodes and the same fault elsewhere."""
-    here = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
-    places = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
-    there = [LabFault(fault.kind, nodes).choice for nodes in places]
-    rng.shuffle(here)
-    rng.shuffle(there)
-    return [answer for pair in zip_longest(here, there) for answer in pair if answer is not None]
+    same_nodes = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
+    node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
+    other_nodes = [LabFault(fault.kind, nodes).choice for nodes in node_sets]
+    rng.shuffle(same_nodes)
+    rng.shuffle(other_nodes)
+    return [answer for pair in zip_longest(same_nodes, other_nodes) for answer in pair if answer is not None]
 
 
 def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
@@ -235,10 +236,14 @@ def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
     """Yield every possible answer; the wrong ones with the symptoms that they would have caused."""
     for count in range(1, len(NODES) // 2 + 2):
         for nodes in combinations(NODES, count):
-            for one in _plausible_faults(nodes):
-                why_not = "" if one == fault else KINDS[one.kind].shows
+            for candidate in _plausible_faults(nodes):
+                why_not = "" if candidate == fault else KINDS[candidate.kind].shows
                 yield Diagnosis(
-                    id=one.id, text=one.description, right=one == fault, why_not=why_not, formerly=one.choice.formerly
+                    id=candidate.id,
+                    text=candidate.description,
+                    right=candidate == fault,
+                    why_not=why_not,
+                    formerly=candidate.choice.formerly,
                 )
 
 

@@ -104,13 +104,13 @@ class LabObserver:
         metrics = {f"{node} replication lag": count for node, count in entries_behind(view).items()}
         for state in recent_states(view):
             disk_us = max(state.disk_busy_us, state.fsync_us)
-            trip_us = sorted(us for _, us in state.rtt)[len(state.rtt) // 2] if state.rtt else 0
-            metrics |= {f"{state.node} disk latency ms": disk_us // MS, f"{state.node} peer RTT ms": trip_us // MS}
+            rtt_us = sorted(us for _, us in state.rtt)[len(state.rtt) // 2] if state.rtt else 0
+            metrics |= {f"{state.node} disk latency ms": disk_us // MS, f"{state.node} peer RTT ms": rtt_us // MS}
         if view.ops is not None:
             metrics[_P99_METRIC] = view.ops.p99_us // MS
         for name, value in metrics.items():
-            process, _, what = name.partition(" ")
-            self._lines.append(ObservedLine(view.now_us * _US_NS, f"trace/{process}", f"{what}={value}", steady=True))
+            process, _, metric = name.partition(" ")
+            self._lines.append(ObservedLine(view.now_us * _US_NS, f"trace/{process}", f"{metric}={value}", steady=True))
             self._samples.setdefault(name, []).append(value)
         if len(self._samples.get(_P99_METRIC, ())) % _STATUS_EVERY_S == 1:
             self._lines += [
