@@ -38,7 +38,7 @@ class UrlFormat(msgspec.Struct, frozen=True):
         plain: The scheme without TLS.
         secure: The scheme with TLS.
         files: Maps accepted query options to their canonical names, for file paths. These options require TLS.
-        options: The same mapping for all other query options.
+        options: Maps all other accepted query options to their canonical names.
         also: Maps alias schemes to canonical ones.
         socket: The scheme for Unix sockets, or "" if they are not supported.
         numbered: Whether a path such as `/3` selects a database.
@@ -95,7 +95,7 @@ class Address(msgspec.Struct, frozen=True):
         return f"{self.scheme}://{credentials}{server}{quote(self.path)}{query}"
 
 
-def parse_urls(form: UrlFormat, text: str) -> tuple[Address, ...]:
+def parse_urls(url_format: UrlFormat, text: str) -> tuple[Address, ...]:
     """Parse comma-separated URLs. A URL may list several hosts, which share its scheme, credentials and options.
 
     Raise `UsageError` with the problem and the expected format.
@@ -103,7 +103,7 @@ def parse_urls(form: UrlFormat, text: str) -> tuple[Address, ...]:
     return tuple(
         address
         for part in _BETWEEN_URLS.split(_without_quotes(text))
-        for address in _addresses_in(form, _without_quotes(part))
+        for address in _addresses_in(url_format, _without_quotes(part))
     )
 
 
@@ -112,99 +112,106 @@ def _without_quotes(text: str) -> str:
     return text.strip().strip(_QUOTES).strip()
 
 
-def _addresses_in(form: UrlFormat, text: str) -> Iterator[Address]:
+def _addresses_in(url_format: UrlFormat, text: str) -> Iterator[Address]:
     match = _URL.match(text)
     if match is None:
-        raise UsageError(f"expected a URL such as {form}{_suggested_url(form, text)}")
+        raise UsageError(f"expected a URL such as {url_format}{_suggested_url(url_format, text)}")
     scheme, server, path, query, fragment = match.groups()
-    scheme = form.also.get(scheme.lower(), scheme.lower())
-    if scheme not in form.schemes:
-        raise UsageError(f"unsupported scheme {scheme}:// for {form.what}: expected {form}")
-    if fragment or (scheme != form.socket and "@" in path):
-        raise UsageError(f"{_ENCODING_ADVICE}: expected {form}")
-    user, password, hosts = _credentials(form, server)
-    common = Address(scheme, user=user, password=password, options=_options(form, scheme, query or ""))
-    if scheme == form.socket:
+    scheme = url_format.also.get(scheme.lower(), scheme.lower())
+    if scheme not in url_format.schemes:
+        raise UsageError(f"unsupported scheme {scheme}:// for {url_format.what}: expected {url_format}")
+    if fragment or (scheme != url_format.socket and "@" in path):
+        raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
+    user, password, hosts = _credentials(url_format, server)
+    common = Address(scheme, user=user, password=password, options=_options(url_format, scheme, query or ""))
+    if scheme == url_format.socket:
         if hosts or len(path) < 2:
-            raise UsageError(f"expected {form.socket}:///PATH/OF/THE/SOCKET, with three slashes")
+            raise UsageError(f"expected {url_format.socket}:///PATH/OF/THE/SOCKET, with three slashes")
         yield msgspec.structs.replace(common, path=unquote(path))
         return
-    common = msgspec.structs.replace(common, path=_database(form, path))
+    common = msgspec.structs.replace(common, path=_database(url_format, path))
     for host in hosts.split(","):
-        yield _with_host_and_port(form, common, host.strip(), safe_to_quote="@" in server)
+        yield _with_host_and_port(url_format, common, host.strip(), safe_to_quote="@" in server)
 
 
-def _suggested_url(form: UrlFormat, text: str) -> str:
+def _suggested_url(url_format: UrlFormat, text: str) -> str:
     """Return a "did you mean" hint for a bare host or a mistyped `://`, or "" if there is no safe suggestion."""
     if "@" in text:
         return ""  # the text may contain a password
     named = re.sub(
-        rf"\A(?:{'|'.join((*form.schemes, *form.also))})(?:[:;]/?|[:;]?//)(?!/)", "", text, flags=re.IGNORECASE
+        rf"\A(?:{'|'.join((*url_format.schemes, *url_format.also))})(?:[:;]/?|[:;]?//)(?!/)",
+        "",
+        text,
+        flags=re.IGNORECASE,
     )
     bare = text if named.isdecimal() else named  # in `redis:6379`, "redis" is a host name
     host = _HOST_PORT.match(bare)
     is_host = host is not None and (host[1] or host[2]) and re.fullmatch(r"[\w.:\[\]-]+(?:/\d+)?", bare)
-    return f" (did you mean {form.plain}://{bare}?)" if is_host else ""
+    return f" (did you mean {url_format.plain}://{bare}?)" if is_host else ""
 
 
-def _credentials(form: UrlFormat, server: str) -> tuple[str, str, str]:
+def _credentials(url_format: UrlFormat, server: str) -> tuple[str, str, str]:
     """Split the authority part of a URL into `(user, password, hosts)`."""
     before, at, hosts = server.rpartition("@")
     if "@" in before and "," in before:
-        raise UsageError(f"give the user and password once, before the first host; {_ENCODING_ADVICE}: expected {form}")
+        raise UsageError(
+            f"give the user and password once, before the first host; {_ENCODING_ADVICE}: expected {url_format}"
+        )
     user, _, password = before.partition(":")
     if at and not before.strip(":"):
-        raise UsageError(f"missing user and password before the @: expected {form}")
+        raise UsageError(f"missing user and password before the @: expected {url_format}")
     return unquote(user), unquote(password), hosts
 
 
-def _with_host_and_port(form: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
+def _with_host_and_port(url_format: UrlFormat, common: Address, text: str, *, safe_to_quote: bool) -> Address:
     """Return `common` with the host and port in `text`. `safe_to_quote` means that `text` holds no password."""
     if text.count(":") > 1 and not text.startswith("["):
-        raise UsageError(f"an IPv6 address needs brackets: expected {form.plain}://[::1]:{form.port}")
+        raise UsageError(f"an IPv6 address needs brackets: expected {url_format.plain}://[::1]:{url_format.port}")
     match = _HOST_PORT.match(text)
     host = (match[1] or match[2]) if match is not None else ""
     if match is None or not host:
-        raise UsageError(f"missing host: expected {form}")
+        raise UsageError(f"missing host: expected {url_format}")
     port = match[3]
     if port is None:
-        port = str(form.secure_port if common.scheme == form.secure else form.port)
+        port = str(url_format.secure_port if common.scheme == url_format.secure else url_format.port)
     if not port:
-        raise UsageError(f"missing port after {host}: expected {form}")
+        raise UsageError(f"missing port after {host}: expected {url_format}")
     if not (port.isascii() and port.isdecimal() and 0 < int(port) < 65_536):
         hint = f"invalid port {port!r}" if safe_to_quote else f"invalid port after {host} ({_ENCODING_ADVICE})"
-        raise UsageError(f"{hint}: expected {form}")
+        raise UsageError(f"{hint}: expected {url_format}")
     return msgspec.structs.replace(common, host=host.lower(), port=int(port))
 
 
-def _database(form: UrlFormat, path: str) -> str:
+def _database(url_format: UrlFormat, path: str) -> str:
     number = path.strip("/")
     if not number:
         return ""
-    if form.numbered and number.isascii() and number.isdecimal():
+    if url_format.numbered and number.isascii() and number.isdecimal():
         return f"/{int(number)}"
-    if form.numbered:
-        raise UsageError(f"invalid database number after the /: expected {form}/0")
-    raise UsageError(f"unexpected path in the URL of {form.what}: expected {form}")
+    if url_format.numbered:
+        raise UsageError(f"invalid database number after the /: expected {url_format}/0")
+    raise UsageError(f"unexpected path in the URL of {url_format.what}: expected {url_format}")
 
 
-def _options(form: UrlFormat, scheme: str, query: str) -> dict[str, str]:
-    names = {**form.files, **form.options}
+def _options(url_format: UrlFormat, scheme: str, query: str) -> dict[str, str]:
+    names = {**url_format.files, **url_format.options}
     found = {}
     for name, value in parse_qsl(query, keep_blank_values=True):
         known = names.get(name.lower())
         if known is None:
             if "@" in query:  # probably the rest of a password that contains a question mark
-                raise UsageError(f"{_ENCODING_ADVICE}: expected {form}")
+                raise UsageError(f"{_ENCODING_ADVICE}: expected {url_format}")
             raise UsageError(f"unknown option {name!r}{did_you_mean(name, names)}: expected {', '.join(names)}")
-        found[known] = _file(form, scheme, name, value) if name.lower() in form.files else value
+        found[known] = _file(url_format, scheme, name, value) if name.lower() in url_format.files else value
     return found
 
 
-def _file(form: UrlFormat, scheme: str, name: str, value: str) -> str:
+def _file(url_format: UrlFormat, scheme: str, name: str, value: str) -> str:
     """Validate a TLS file option, and return an absolute path: a run's processes have another working directory."""
-    if scheme != form.secure:
-        raise UsageError(f"{name} requires TLS: expected {form.secure}://HOST:{form.secure_port}?{name}=FILE")
+    if scheme != url_format.secure:
+        raise UsageError(
+            f"{name} requires TLS: expected {url_format.secure}://HOST:{url_format.secure_port}?{name}=FILE"
+        )
     path = Path(value)
     with suppress(RuntimeError):  # `~` with an unknown user; reported below as a missing file
         path = path.expanduser()

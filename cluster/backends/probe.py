@@ -48,31 +48,31 @@ class ProbeResult(msgspec.Struct, frozen=True):
     least_ms: int = 0
 
 
-def probe_backends(questions: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
+def probe_backends(requests: Mapping[str, ProbeRequest]) -> dict[str, ProbeResult]:
     """Probe backends, and return the results by name. Raise `EnvironmentFailed` if the probe crashes or times out."""
-    process = launch.start("cluster.backends.probe", msgspec.msgpack.encode(questions))
+    process = launch.start("cluster.backends.probe", msgspec.msgpack.encode(requests))
     with process:
         try:
             stdout, stderr = process.communicate(timeout=PROBE_TIMEOUT_S)
         except subprocess.TimeoutExpired:
-            raise EnvironmentFailed(f"{_all_addresses(questions)}: no response within {PROBE_TIMEOUT_S:g} s") from None
+            raise EnvironmentFailed(f"{_all_addresses(requests)}: no response within {PROBE_TIMEOUT_S:g} s") from None
         finally:
             process.kill()
     if process.returncode:
         last_line = stderr.decode(errors="replace").strip().rpartition("\n")[2]
-        raise EnvironmentFailed(f"{_all_addresses(questions)}: {last_line}")
+        raise EnvironmentFailed(f"{_all_addresses(requests)}: {last_line}")
     return msgspec.msgpack.decode(stdout, type=dict[str, ProbeResult])
 
 
 def _all_addresses(requests: Mapping[str, ProbeRequest]) -> str:
-    urls = [(_address_form(request), url) for request in requests.values() for url in request.urls]
-    return ", ".join(address.endpoint for form, url in urls for address in parse_urls(form, url))
+    urls = [(_url_format(request), url) for request in requests.values() for url in request.urls]
+    return ", ".join(address.endpoint for url_format, url in urls for address in parse_urls(url_format, url))
 
 
-def _address_form(request: ProbeRequest) -> UrlFormat:
-    form = load_backend_kind(request.kind).URLS
-    assert form is not None, "a backend with an address has a URL format"
-    return form
+def _url_format(request: ProbeRequest) -> UrlFormat:
+    url_format = load_backend_kind(request.kind).URLS
+    assert url_format is not None, "a backend with an address has a URL format"
+    return url_format
 
 
 async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult]:
@@ -80,15 +80,15 @@ async def _check_all(requests: dict[str, ProbeRequest]) -> dict[str, ProbeResult
 
 
 async def _check_servers(request: ProbeRequest) -> ProbeResult:
-    form = _address_form(request)
+    url_format = _url_format(request)
     module, _, function = load_backend_kind(request.kind).CHECK.partition(":")
     check = getattr(importlib.import_module(module), function)
 
     async def check_server(url: str) -> ProbeResult:
-        (address,) = parse_urls(form, url)
-        why = await _diagnose_connection(form, address)
-        if why:
-            return ProbeResult(f"{address.endpoint}: {why}")
+        (address,) = parse_urls(url_format, url)
+        reason = await _diagnose_connection(url_format, address)
+        if reason:
+            return ProbeResult(f"{address.endpoint}: {reason}")
         try:
             async with asyncio.timeout(CHECK_TIMEOUT_S):
                 return ProbeResult(least_ms=await check(address.url))
@@ -97,8 +97,8 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
                 f"{address.endpoint}: connected, but received no valid response within {CHECK_TIMEOUT_S:g} s"
             )
         except (EnvironmentFailed, UsageError) as error:
-            if address.scheme == form.plain and await speaks_tls(address):
-                return ProbeResult(f"{address.endpoint}: the server requires TLS: use {form.secure}://HOST:PORT")
+            if address.scheme == url_format.plain and await speaks_tls(address):
+                return ProbeResult(f"{address.endpoint}: the server requires TLS: use {url_format.secure}://HOST:PORT")
             return ProbeResult(str(error) if address.endpoint in str(error) else f"{address.endpoint}: {error}")
 
     results = await asyncio.gather(*map(check_server, request.urls))
@@ -108,10 +108,10 @@ async def _check_servers(request: ProbeRequest) -> ProbeResult:
     return ProbeResult(least_ms=max(result.least_ms for result in results))
 
 
-async def _diagnose_connection(form: UrlFormat, address: Address) -> str:
-    if address.scheme != form.secure:
+async def _diagnose_connection(url_format: UrlFormat, address: Address) -> str:
+    if address.scheme != url_format.secure:
         return await diagnose_connection(address)
-    files = {form.files[name]: name for name in ("cacert", "cert", "key")}
+    files = {url_format.files[name]: name for name in ("cacert", "cert", "key")}
     try:
         secure = build_tls_context(**{files[name]: value for name, value in address.options.items() if name in files})
     except OSError as error:

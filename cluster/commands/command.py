@@ -19,7 +19,10 @@ from cluster.core.types import Micros, NodeId, sorted_by_number
 
 
 class BaseCommand(msgspec.Struct, frozen=True):
-    """A command that by default affects no node. Query the affected nodes and links only on a resolved command."""
+    """The base class of all commands. By default, a command affects no node.
+
+    The methods that list affected nodes and links are valid only on the result of `resolved`.
+    """
 
     def canonical(self) -> str:
         """Format the command as a line that parses back to an equal command."""

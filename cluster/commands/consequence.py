@@ -28,20 +28,21 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
         return "Erases the disk of a randomly chosen node. This cannot be undone."
     warnings = list[str]()
     errors = list[UsageError]()
-    draws = range(max(1, len(roster.running)))
-    for draw in draws:
+    choices = range(max(1, len(roster.running)))
+    for choice in choices:
         try:
-            warnings += filter(None, [_consequence_now(command, replace(roster, draw=draw))])
+            warnings += filter(None, [_consequence_now(command, replace(roster, draw=choice))])
         except UsageError as error:
             errors.append(error)
-    if len(errors) == len(draws):
+    if len(errors) == len(choices):
         raise errors[0]
     return f"'any' picks a random node. Worst case: {warnings[0]}" if warnings else None
 
 
 def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
-    concrete = command.resolved(roster)
-    match concrete:
+    """Return the warning for one resolution of the command, in which `roster.draw` selects the node for `any`."""
+    resolved = command.resolved(roster)
+    match resolved:
         case model.Wipe(targets=targets):
             return _consequence_of_wipe(targets, roster)
         case model.Reset():
@@ -50,16 +51,16 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
             return None
         case model.Remove(targets=targets):
             return _consequence_of_remove(targets, roster)
-    severed = (*roster.severed, *(concrete.links_touched(roster) if concrete.cuts else ()))
+    severed = (*roster.severed, *(resolved.links_touched(roster) if resolved.cuts else ()))
     after = replace(
         roster,
-        paused=(*roster.paused, *concrete.silenced()),
+        paused=(*roster.paused, *resolved.silenced()),
         severed=severed,
-        diskless=(*roster.diskless, *concrete.diskless()),
+        diskless=(*roster.diskless, *resolved.diskless()),
     )
     needed = roster.quorum
     voters = len(roster.voters)
-    until = "enough nodes restart" if isinstance(concrete, model.Crash) else "the fault ends"
+    until = "enough nodes restart" if isinstance(resolved, model.Crash) else "the fault ends"
     impact = f"and {needed} are needed. No write can commit until {until}."
     connected = _largest_connected_group(after)
     if connected < needed <= _largest_connected_group(roster):
@@ -74,13 +75,14 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
 
 def _consequence_of_remove(targets: tuple[NodeId, ...], roster: Roster) -> str | None:
     """Return a warning if too few of the remaining voters are running to form a quorum."""
-    stay = [node for node in roster.voters if node not in targets]
-    running = [node for node in stay if node in roster.running]
-    needed = len(stay) // 2 + 1
-    if not stay or len(running) >= needed:
+    staying = [node for node in roster.voters if node not in targets]
+    running = [node for node in staying if node in roster.running]
+    needed = len(staying) // 2 + 1
+    if not staying or len(running) >= needed:
         return None  # the leader rejects the removal of all voters
     return (
-        f"{len(running)} of the {len(stay)} remaining voters are running and {needed} are needed: quorum will be lost."
+        f"{len(running)} of the {len(staying)} remaining voters are running and {needed} are needed: "
+        "quorum will be lost."
     )
 
 
@@ -97,22 +99,22 @@ def _largest_storing_group(roster: Roster) -> int:
 def _voters_reached(roster: Roster) -> list[list[NodeId]]:
     """Return, for each running voter, the running voters that it reaches in both directions."""
     working = [node for node in roster.voters if node in roster.running]
-    cut = {*roster.severed}
-    return [reachable_both_ways(node, working, cut) for node in working]
+    blocked = {*roster.severed}
+    return [reachable_both_ways(node, working, blocked) for node in working]
 
 
 def _consequence_of_wipe(targets: tuple[NodeId, ...], roster: Roster) -> str:
     voters = [node for node in targets if node in roster.voters]
-    who = ", ".join(targets)
+    names = ", ".join(targets)
     disks = "disk" if len(targets) == 1 else "disks"
     if not voters:
-        return f"Erases the {disks} of {who}. This cannot be undone."
+        return f"Erases the {disks} of {names}. This cannot be undone."
     if len(voters) >= roster.quorum:
         return (
-            f"Erases the {disks} of {who}: a quorum ({len(voters)} of {len(roster.voters)} voters). "
+            f"Erases the {disks} of {names}: a quorum ({len(voters)} of {len(roster.voters)} voters). "
             "Acknowledged writes will be lost, and this cannot be undone."
         )
-    what = f"Erases the log, term and vote of {who}. After a restart it"
+    what = f"Erases the log, term and vote of {names}. After a restart it"
     if len(targets) > 1:
-        what = f"Erases the logs, terms and votes of {who}. After a restart a node"
+        what = f"Erases the logs, terms and votes of {names}. After a restart a node"
     return f"{what} may vote twice in one term, so acknowledged writes can be lost. This cannot be undone."

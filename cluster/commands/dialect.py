@@ -24,10 +24,10 @@ class Dialect(msgspec.Struct, frozen=True):
     """The valid targets and settings of a lab or an incident run.
 
     Attributes:
-        atom: The pattern of a single target.
+        atom: The pattern of a single target, such as `n3` or `leader`.
         one: How errors refer to one target: "a node or a role".
-        either: The same, as the start of a longer list of alternatives.
-        named: The same, with examples.
+        either: The wording of `one` at the start of a longer list of alternatives: "a node, a role".
+        named: The wording of `one` with examples of valid targets.
         known: The candidates for "did you mean" hints.
         check_setting: Returns the canonical name and value of a setting, or raises `UsageError`.
         of_run: Whether this is the dialect of an incident run.
@@ -84,17 +84,25 @@ def incident_dialect(
 ) -> Dialect:
     """Build the dialect of an incident run. `settings` maps each setting that can change at runtime to its values."""
 
-    def check(toggle: Word, value: Word) -> tuple[str, str]:
-        name = match_name(toggle.text, settings)
+    def check(setting: Word, value: Word) -> tuple[str, str]:
+        name = match_name(setting.text, settings)
         if name is None:
-            raise invalid_word(toggle, f"a live setting ({', '.join(settings) or 'there are none'})", settings)
+            raise invalid_word(setting, f"a live setting ({', '.join(settings) or 'there are none'})", settings)
         chosen = match_value(value.text, settings[name])
         if chosen is None:
             raise invalid_word(value, f"a value of {name}: {', '.join(settings[name])}", settings[name])
         return name, chosen
 
     names = "|".join(map(re.escape, processes)) or r"(?!)"
-    called = f"a process of this run ({', '.join(processes)})" if processes else "a process: none is running"
+    description = f"a process of this run ({', '.join(processes)})" if processes else "a process: none is running"
     return Dialect(
-        re.compile(rf"(?:{names})\Z"), "a process", "a process", called, processes, check, True, failpoints, editors
+        re.compile(rf"(?:{names})\Z"),
+        "a process",
+        "a process",
+        description,
+        processes,
+        check,
+        True,
+        failpoints,
+        editors,
     )

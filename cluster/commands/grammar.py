@@ -89,9 +89,9 @@ def _verb_name(word: Word) -> str:
 def _suggested_verb(verb: str, dialect: Dialect) -> str:
     if verb in RUN_BY_NAME:
         return " (available only in an incident run)"
-    meant = _VERB_SYNONYMS.get(verb.lower())
-    if meant:
-        return f" (did you mean {meant!r}?)"
+    suggested = _VERB_SYNONYMS.get(verb.lower())
+    if suggested:
+        return f" (did you mean {suggested!r}?)"
     return did_you_mean(verb, (*(known.name for known in VERBS), "kill", *(RUN_BY_NAME if dialect.of_run else ())))
 
 

@@ -50,11 +50,13 @@ class Line:
         self.for_us = 0
 
     def take(self, expected: str) -> Word:
+        """Consume the next word. If there is none, raise `IncompleteCommand`, which names what was `expected`."""
         if not self.words:
             raise incomplete_command(self.text, expected)
         return self.words.pop(0)
 
     def end(self) -> None:
+        """Raise `ParseError` if any word is left."""
         if self.words:
             extra = self.words[0]
             raise ParseError(extra.column, f"unexpected argument {extra.text!r}{self._duration_hint(extra.text)}")
@@ -115,6 +117,7 @@ def take_targets(line: Line) -> Targets:
 
 
 def take_links(line: Line) -> Links:
+    """Consume `A > B` (the links from A to B) or `A` (all links from and to A)."""
     source = take_targets(line)
     if line.words and line.words[0].text == ">":
         line.words.pop(0)

@@ -65,16 +65,16 @@ def match_name(text: str, known: Iterable[str]) -> str | None:
     names = list(known)
     if text in names:
         return text
-    alike = [name for name in names if _without_case_or_hyphens(name) == _without_case_or_hyphens(text)]
-    return alike[0] if len(alike) == 1 else None
+    matches = [name for name in names if _without_case_or_hyphens(name) == _without_case_or_hyphens(text)]
+    return matches[0] if len(matches) == 1 else None
 
 
 def match_value(text: str, values: Iterable[str]) -> str | None:
     """Match a setting's value like a name. An on/off setting also accepts true, false, yes and no."""
     known = list(values)
     found = match_name(text, known)
-    answer = ON_OFF_WORDS.get(_without_case_or_hyphens(text))
-    return answer if found is None and answer is not None and {"on", "off"} <= set(known) else found
+    on_or_off = ON_OFF_WORDS.get(_without_case_or_hyphens(text))
+    return on_or_off if found is None and on_or_off is not None and {"on", "off"} <= set(known) else found
 
 
 def _without_case_or_hyphens(name: str) -> str:

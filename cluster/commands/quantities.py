@@ -1,4 +1,6 @@
-"""Parses and formats durations, percentages, rates, factors and ranges.
+"""Parses and formats durations, percentages, rates, plain numbers and ranges.
+
+The `read_*` functions parse text, and the `write_*` functions format values.
 
 The parsers accept informal spellings (`2 sec`, `1,5s`, `20 %`), and return None for invalid or ambiguous text.
 `ambiguous_readings` lists the alternatives for an error message.
@@ -90,16 +92,16 @@ def read_duration(text: str) -> Micros | None:
 def _duration_parts(text: str) -> list[Decimal] | None:
     """Parse a duration such as `1h 30min` into its parts, in microseconds. The units must decrease."""
     parts: list[Decimal] = []
-    before = max(_UNITS_US.values()) + 1
-    place = 0
-    while place < len(text) or not parts:
-        match = _PART.match(text, place)
+    previous_unit_us = max(_UNITS_US.values()) + 1
+    position = 0
+    while position < len(text) or not parts:
+        match = _PART.match(text, position)
         number = _decimal(match[1]) if match is not None else None
-        if match is None or number is None or _UNIT_OF.get(match[2], before) >= before:
+        if match is None or number is None or _UNIT_OF.get(match[2], previous_unit_us) >= previous_unit_us:
             return None
-        before = _UNIT_OF[match[2]]
-        place = match.end()
-        parts.append(number * before)
+        previous_unit_us = _UNIT_OF[match[2]]
+        position = match.end()
+        parts.append(number * previous_unit_us)
     return parts
 
 

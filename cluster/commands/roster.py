@@ -53,9 +53,11 @@ class Roster(msgspec.Struct, frozen=True, kw_only=True):
         return len(self.voters) // 2 + 1
 
 
-def reachable_both_ways(node: NodeId, others: Iterable[NodeId], cut: Container[Pair]) -> list[NodeId]:
+def reachable_both_ways(node: NodeId, others: Iterable[NodeId], blocked: Container[Pair]) -> list[NodeId]:
     """Return the nodes in `others` that `node` reaches in both directions, including `node` if it is listed."""
-    return [other for other in others if other == node or ((node, other) not in cut and (other, node) not in cut)]
+    return [
+        other for other in others if other == node or ((node, other) not in blocked and (other, node) not in blocked)
+    ]
 
 
 def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> tuple[NodeId, ...]:
@@ -80,12 +82,12 @@ def resolve(targets: Targets, roster: Roster, named: Iterable[NodeId] = ()) -> t
 
 
 def _nodes_of_target(atom: str, roster: Roster) -> tuple[NodeId, ...]:
-    word, plus, ahead = atom.partition("+")
+    word, plus, offset = atom.partition("+")
     if plus:
-        return (_after_leader(int(ahead), roster),)
-    word, dot, place = atom.partition(".")
+        return (_after_leader(int(offset), roster),)
+    word, dot, position = atom.partition(".")
     if dot:
-        return (_nth_follower(int(place), roster),)
+        return (_nth_follower(int(position), roster),)
     match word:
         case "leader":
             return (_leader(roster),)
@@ -116,9 +118,9 @@ def _existing_nodes_text(nodes: tuple[NodeId, ...]) -> str:
     return f"the nodes are {ordered[0]} to {ordered[-1]}" if len(ordered) > 3 else f"the nodes are {', '.join(ordered)}"
 
 
-def _at_least_one(nodes: tuple[NodeId, ...], otherwise: str) -> tuple[NodeId, ...]:
+def _at_least_one(nodes: tuple[NodeId, ...], error_message: str) -> tuple[NodeId, ...]:
     if not nodes:
-        raise UsageError(otherwise)
+        raise UsageError(error_message)
     return nodes
 
 
@@ -133,18 +135,18 @@ def _followers(roster: Roster) -> tuple[NodeId, ...]:
     return tuple(node for node in roster.voters if node in running and node != roster.leader)
 
 
-def _nth_follower(place: int, roster: Roster) -> NodeId:
+def _nth_follower(position: int, roster: Roster) -> NodeId:
     followers = _at_least_one(_followers(roster), "no follower is running")
-    if place > len(followers):
-        raise UsageError(f"there is no followers.{place}: the running followers are {', '.join(followers)}")
-    return followers[place - 1]
+    if position > len(followers):
+        raise UsageError(f"no node matches 'followers.{position}' (running followers: {', '.join(followers)})")
+    return followers[position - 1]
 
 
-def _after_leader(ahead: int, roster: Roster) -> NodeId:
+def _after_leader(offset: int, roster: Roster) -> NodeId:
     leader = _leader(roster)
     if leader not in roster.voters:
         raise UsageError(f"leader {leader} is not a voter: name a node instead")
-    return roster.voters[(roster.voters.index(leader) + ahead) % len(roster.voters)]
+    return roster.voters[(roster.voters.index(leader) + offset) % len(roster.voters)]
 
 
 def _minority(roster: Roster) -> tuple[NodeId, ...]:

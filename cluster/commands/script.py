@@ -78,7 +78,7 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLi
     if len(lines) > SCRIPT_LINES_MAX:
         raise UsageError(f"{name}: script too long: {len(lines)} lines (maximum {SCRIPT_LINES_MAX})")
     parsed: list[ScriptLine] = []
-    bad: list[str] = []
+    errors: list[str] = []
     for number, raw in enumerate(lines, 1):
         line = _without_comment(raw)
         if not normalize_characters(line).strip():
@@ -86,13 +86,13 @@ def _parse_lines(text: str, name: str, nodes: Sequence[NodeId]) -> list[ScriptLi
         try:
             parsed.append(ScriptLine(number, *_parse_line(line)))
         except ParseError as error:
-            bad.append(f"{name}:{number}:{error.column}: {_shorten(error.problem)}")
+            errors.append(f"{name}:{number}:{error.column}: {_shorten(error.problem)}")
         except UsageError as error:
-            bad.append(f"{name}:{number}:1: {error}")
+            errors.append(f"{name}:{number}:1: {error}")
     if nodes:
         reasons = _find_unresolvable([line.command for line in parsed], nodes)
-        bad += [f"{name}:{line.number}:1: {reason}" for line, reason in zip(parsed, reasons, strict=True) if reason]
-    reject_bad_lines(bad)
+        errors += [f"{name}:{line.number}:1: {reason}" for line, reason in zip(parsed, reasons, strict=True) if reason]
+    reject_bad_lines(errors)
     return sorted(parsed, key=lambda line: line.at_us)
 
 
@@ -180,8 +180,8 @@ def _parse_line(line: str) -> tuple[Micros, Command]:
         end = unit.end()
     at_us = _time_us(time.rstrip(":,;"))
     if at_us is None:
-        either = " or ".join(ambiguous_readings(time))
-        hint = f" (write {either})" if either else ""
+        spellings = " or ".join(ambiguous_readings(time))
+        hint = f" (write {spellings})" if spellings else ""
         raise ParseError(match.start(2) + 1, f"{time!r} is not a time in seconds, such as 3 or 3.5, up to a day{hint}")
     if end == len(line):
         raise incomplete_command(line, "a command")

@@ -51,15 +51,15 @@ _RANGES: dict[str, tuple[float, float]] = {
 
 def setting_sections() -> dict[str, str]:
     """Map each setting to its policy section: "raft", "gossip", "detect" or "client". Setting names are unique."""
-    return {field: part for part, policy in _DEFAULT_POLICIES.items() for field in policy.__struct_fields__}
+    return {field: section for section, policy in _DEFAULT_POLICIES.items() for field in policy.__struct_fields__}
 
 
-def validate_setting(toggle: Word, value: Word) -> tuple[str, str]:
+def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
     """Return a setting's canonical name and value. Raises `UsageError` for an unknown setting or an invalid value."""
     known = setting_sections()
-    field = match_name(toggle.text, known)
+    field = match_name(setting.text, known)
     if field is None:
-        raise invalid_word(toggle, "a known setting", known)
+        raise invalid_word(setting, "a known setting", known)
     parsed = _parse_value(field, value.text)
     if parsed is None:
         raise invalid_word(value, f"a valid value for {field}: {_expected_values_text(field)}")
@@ -76,28 +76,28 @@ def _format_value(field: str, value: bool | int | float | str) -> str:
     return write_duration(int(value)) if field.endswith("_us") else write_number(value)
 
 
-def with_setting(policy: Policy, toggle: str, value: str) -> Policy:
+def with_setting(policy: Policy, setting: str, value: str) -> Policy:
     """Return a copy of `policy` with one setting changed. Raises `UsageError` for an invalid value."""
-    part = setting_sections()[toggle]
-    read = _parse_value(toggle, value)
-    if read is None:
-        raise UsageError(f"{value!r} is not a valid value for {toggle}: {_expected_values_text(toggle)}")
-    changed = msgspec.structs.replace(getattr(policy, part), **{toggle: read})
+    section = setting_sections()[setting]
+    parsed = _parse_value(setting, value)
+    if parsed is None:
+        raise UsageError(f"{value!r} is not a valid value for {setting}: {_expected_values_text(setting)}")
+    changed = msgspec.structs.replace(getattr(policy, section), **{setting: parsed})
     if isinstance(changed, RaftPolicy) and changed.election_min_us > changed.election_max_us:
-        least = write_duration(changed.election_min_us)
-        most = write_duration(changed.election_max_us)
+        minimum = write_duration(changed.election_min_us)
+        maximum = write_duration(changed.election_max_us)
         raise UsageError(
-            f"election_min_us ({least}) would exceed election_max_us ({most}): change the other setting first"
+            f"election_min_us ({minimum}) would exceed election_max_us ({maximum}): change the other setting first"
         )
-    return msgspec.structs.replace(policy, **{part: changed})
+    return msgspec.structs.replace(policy, **{section: changed})
 
 
 def bug_settings() -> dict[str, str]:
     """Map each injectable bug to the value of its setting that enables it, such as "pre_vote" -> "off"."""
     fields = (
         field
-        for field, part in setting_sections().items()
-        if part in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
+        for field, section in setting_sections().items()
+        if section in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
     )
     return {field: "off" if field in _SAFEGUARDS else "on" for field in fields}
 
@@ -119,29 +119,29 @@ def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
 
 def bugs_in(policy: Policy) -> tuple[str, ...]:
     """Return the names of the bugs that `policy` injects."""
-    parts = setting_sections()
+    sections = setting_sections()
     return tuple(
         name
         for name, setting in bug_settings().items()
-        if getattr(getattr(policy, parts[name]), name) is (setting == "on")
+        if getattr(getattr(policy, sections[name]), name) is (setting == "on")
     )
 
 
-def _default(toggle: str) -> bool | int | float | str:
-    found: bool | int | float | str = getattr(_DEFAULT_POLICIES[setting_sections()[toggle]], toggle)
+def _default(setting: str) -> bool | int | float | str:
+    found: bool | int | float | str = getattr(_DEFAULT_POLICIES[setting_sections()[setting]], setting)
     return found
 
 
-def _parse_value(toggle: str, text: str) -> bool | int | float | str | None:
-    default = _default(toggle)
+def _parse_value(setting: str, text: str) -> bool | int | float | str | None:
+    default = _default(setting)
     if isinstance(default, bool):
-        answer = ON_OFF_WORDS.get(text.lower())
-        return None if answer is None else answer == "on"
+        on_or_off = ON_OFF_WORDS.get(text.lower())
+        return None if on_or_off is None else on_or_off == "on"
     if isinstance(default, str):
         return match_name(text, DETECTOR_NAMES)
-    if toggle.endswith("_us"):
+    if setting.endswith("_us"):
         return _in_range_or_none(read_duration(text), _DURATION_US)
-    number = _in_range_or_none(read_number(text), _RANGES[toggle])
+    number = _in_range_or_none(read_number(text), _RANGES[setting])
     if number is None or isinstance(default, float):
         return number
     return int(number) if number == int(number) else None
@@ -151,21 +151,21 @@ def _in_range_or_none(value: float | None, limits: tuple[float, float]) -> float
     return value if value is not None and limits[0] <= value <= limits[1] else None
 
 
-def _expected_values_text(toggle: str) -> str:
-    default = _default(toggle)
+def _expected_values_text(setting: str) -> str:
+    default = _default(setting)
     if isinstance(default, bool):
         return "on or off"
     if isinstance(default, str):
         return ", ".join(DETECTOR_NAMES)
-    if toggle.endswith("_us"):
+    if setting.endswith("_us"):
         return "a duration such as 150ms, between 1ms and 1h"
     kind = "a number" if isinstance(default, float) else "a whole number"
-    return f"{kind} between {_RANGES[toggle][0]:g} and {_RANGES[toggle][1]:g}"
+    return f"{kind} between {_RANGES[setting][0]:g} and {_RANGES[setting][1]:g}"
 
 
-def setting_values(toggle: str) -> tuple[str, ...]:
+def setting_values(setting: str) -> tuple[str, ...]:
     """Return a setting's possible values for completion, or () if it is numeric."""
-    default = _default(toggle)
+    default = _default(setting)
     if isinstance(default, bool):
         return ("on", "off")
     return DETECTOR_NAMES if isinstance(default, str) else ()

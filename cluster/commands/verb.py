@@ -23,6 +23,7 @@ class Verb(msgspec.Struct, frozen=True, kw_only=True):
         verb: The stored form, used in events, JSON and repro files. It never changes.
         read: Parses the arguments into a command. Raises `UsageError`.
         danger: "none", "reversible" (undo restores everything), "residue" (in-memory state is lost) or "data".
+        group: The section of the help that lists the verb.
         undo: What undoing the command does.
         words: The completions for its arguments. "T" expands to targets, "N" to non-voters and the next new node, and
             "ID" to active fault ids. Other words are literal.

@@ -42,6 +42,8 @@ _OTHER_ROLES = {
 
 
 class Word(msgspec.Struct, frozen=True):
+    """One word of a command, and the column at which it starts."""
+
     text: str
     column: int  # from 1
 
@@ -74,24 +76,24 @@ def split(text: str, *, signs: bool = True) -> list[Word]:
     unprintable = _UNPRINTABLE.search(text)
     if unprintable is not None:
         raise ParseError(unprintable.start() + 1, f"{unprintable.group()!r} is not a printable character")
-    found = [
+    words = [
         Word(match.group(), match.start() + 1) for match in (_WORD_OR_SIGN if signs else _PLAIN_PIECE).finditer(text)
     ]
-    if len(found) > WORDS_MAX:
-        raise UsageError(f"line too long: {len(found)} words (maximum {WORDS_MAX})")
-    return found
+    if len(words) > WORDS_MAX:
+        raise UsageError(f"line too long: {len(words)} words (maximum {WORDS_MAX})")
+    return words
 
 
 def merge_words(text: str, words: list[Word], is_name: Callable[[str], bool]) -> list[Word]:
     """Merge words that form one argument: `n1, n2`, `2 s`, `± 20 ms`. A word that passes `is_name` is not a unit."""
-    found: list[Word] = []
+    merged: list[Word] = []
     for word in words:
-        before = found[-1] if found else None
+        before = merged[-1] if merged else None
         if before is not None and _belong_together(before.text, word.text, is_name):
-            found[-1] = Word(text[before.column - 1 : word.column - 1 + len(word.text)], before.column)
+            merged[-1] = Word(text[before.column - 1 : word.column - 1 + len(word.text)], before.column)
         else:
-            found.append(word)
-    return found
+            merged.append(word)
+    return merged
 
 
 def _belong_together(before: str, word: str, is_name: Callable[[str], bool]) -> bool:
@@ -106,8 +108,8 @@ def _belong_together(before: str, word: str, is_name: Callable[[str], bool]) -> 
 
 def invalid_word(word: Word, expected: str, among: Iterable[str] = ()) -> UsageError:
     """Build the error for an invalid word. It suggests a close match in `among`, or how to disambiguate a number."""
-    either = " or ".join(ambiguous_readings(word.text))
-    hint = f" (write {either})" if either else did_you_mean(word.text, among)
+    spellings = " or ".join(ambiguous_readings(word.text))
+    hint = f" (write {spellings})" if spellings else did_you_mean(word.text, among)
     return ParseError(word.column, f"{word.text!r} is not {expected}{hint}")
 
 
@@ -117,12 +119,13 @@ def incomplete_command(line: str, expected: str) -> IncompleteCommand:
 
 
 def did_you_mean(text: str, among: Iterable[str]) -> str:
+    """Return a " (did you mean …?)" suffix with the name in `among` that is closest to `text`, or ""."""
     known = {name.lower(): name for name in among}
     role = _OTHER_ROLES.get(text.lower(), "")
     close = (
         [role] if role.partition(".")[0] in known else difflib.get_close_matches(text.lower(), known, n=1, cutoff=0.5)
     )
     if not close:  # a short prefix of a long name scores too low for difflib
-        begun = [name for name in known if text and name.startswith(text.lower())]
-        close = begun if len(begun) == 1 else []
+        prefixed = [name for name in known if text and name.startswith(text.lower())]
+        close = prefixed if len(prefixed) == 1 else []
     return f" (did you mean {known.get(close[0], close[0])!r}?)" if close else ""

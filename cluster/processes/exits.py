@@ -29,7 +29,7 @@ class Exit(msgspec.Struct, frozen=True):
         how: A one-line description.
         signal: The name of the fatal signal, or "".
         code: The exit code, or None after a signal.
-        last_words: The last lines of its log.
+        last_words: The last lines of the process's log.
         by_itself: Whether the process failed on its own, rather than being terminated from outside.
     """
 
@@ -61,20 +61,20 @@ class OutOfMemoryKills:
         return next((int(line.split()[1]) for line in lines if line.startswith("oom_kill ")), 0)
 
 
-def describe_exit(status: int, words: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
-    """Describe an exit. `status` comes from `os.waitstatus_to_exitcode`, and `words` from `read_log_tail`."""
-    stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(words))
+def describe_exit(status: int, log_tail: tuple[str, ...] = (), *, out_of_memory: bool = False) -> Exit:
+    """Describe an exit. `status` comes from `os.waitstatus_to_exitcode`, and `log_tail` from `read_log_tail`."""
+    stripped = (line.strip(_TRACEBACK_DRAWING) for line in reversed(log_tail))
     reason = next((text for text in stripped if any(map(str.isalpha, text))), "")
     if status == 0:  # an unrequested clean exit means that something else asked the process to stop
-        return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, words, by_itself=False)
+        return Exit(f"exited with 0, probably after a SIGTERM {FROM_OUTSIDE}", "", 0, log_tail, by_itself=False)
     if status > 0:
         how = f"exited with {status}: {reason}" if reason else f"exited with {status}"
-        return Exit(how, "", status, words, by_itself=True)
+        return Exit(how, "", status, log_tail, by_itself=True)
     name = signal_name(-status)
     if -status in _CRASH_SIGNALS:
-        return Exit(f"{name}: {reason}" if reason else name, name, None, words, by_itself=True)
+        return Exit(f"{name}: {reason}" if reason else name, name, None, log_tail, by_itself=True)
     oom_note = " (killed by the kernel: out of memory)" if out_of_memory and -status == signal.SIGKILL else ""
-    return Exit(f"{name} {FROM_OUTSIDE}{oom_note}", name, None, words, by_itself=False)
+    return Exit(f"{name} {FROM_OUTSIDE}{oom_note}", name, None, log_tail, by_itself=False)
 
 
 def signal_name(number: int) -> str:

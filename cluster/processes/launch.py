@@ -18,22 +18,22 @@ from cluster.processes import prestart
 _STDERR_BYTES_MAX = 64 * 1024
 
 
-def start(module: str, order: bytes) -> subprocess.Popen[bytes]:
-    """Run `python -m MODULE` from this installation and write the frame `order` to its standard input."""
+def start(module: str, request: bytes) -> subprocess.Popen[bytes]:
+    """Run `python -m MODULE` from this installation and write the frame `request` to its standard input."""
     process = prestart.take(module)
     assert process.stdin is not None
     try:
-        process.stdin.write(order)
+        process.stdin.write(request)
         process.stdin.flush()
     except BrokenPipeError:
         pass  # it exited at once; `read_response` reports its error message
     return process
 
 
-async def read_response(process: subprocess.Popen[bytes], what: str, within_s: float) -> bytes:
+async def read_response(process: subprocess.Popen[bytes], error_prefix: str, within_s: float) -> bytes:
     """Return the body of the process's response frame.
 
-    Raise `EnvironmentFailed` if there is none in time. `what` begins the error message: "the lab did not open".
+    Raise `EnvironmentFailed` if there is none in time. `error_prefix` is, for example, "the lab did not open".
     """
     assert process.stdout is not None
     reading = asyncio.get_running_loop().run_in_executor(None, process.stdout.read)
@@ -41,10 +41,10 @@ async def read_response(process: subprocess.Popen[bytes], what: str, within_s: f
     if not done:
         process.kill()  # also unblocks the read
         await reading
-        raise EnvironmentFailed(f"{what} within {within_s:.0f} s")
+        raise EnvironmentFailed(f"{error_prefix} within {within_s:.0f} s")
     frames = FrameSplitter().feed(reading.result())
     if not frames:
-        raise EnvironmentFailed(f"{what}: {read_last_error(process.stderr)}")
+        raise EnvironmentFailed(f"{error_prefix}: {read_last_error(process.stderr)}")
     return frames[0]
 
 

@@ -64,9 +64,9 @@ def base_dir(wanted: str = "", *, of: str = "") -> Path:
     if wanted:
         return _prepare_base(Path(wanted), private=False)
     reasons = []
-    for place in _places():
+    for candidate in _places():
         try:
-            return _prepare_base(place.with_name(f"{place.name}-{of}") if of else place, private=True)
+            return _prepare_base(candidate.with_name(f"{candidate.name}-{of}") if of else candidate, private=True)
         except EnvironmentFailed as error:
             reasons.append(str(error))
     raise EnvironmentFailed(
@@ -82,12 +82,14 @@ def other_bases(chosen: Path) -> list[Path]:
 
 def _places() -> list[Path]:
     """Return the default bases in order of preference. Skip another user's runtime directory, as seen after `su`."""
-    named = f"faultline-{os.getuid()}"
+    name = f"faultline-{os.getuid()}"
     runtime = Path(os.environ.get("XDG_RUNTIME_DIR") or ".")
-    mine = runtime.is_absolute() and _is_own(runtime.resolve(), private=False)
+    is_runtime_usable = runtime.is_absolute() and _is_own(runtime.resolve(), private=False)
     temporary = [Path(os.environ.get("TMPDIR") or "/tmp").absolute(), Path("/tmp"), Path("/var/tmp")]
-    places = dict.fromkeys([*([runtime / "faultline"] if mine else []), *(folder / named for folder in temporary)])
-    return [place for place in places if is_utf8(place)]
+    candidates = dict.fromkeys(
+        [*([runtime / "faultline"] if is_runtime_usable else []), *(folder / name for folder in temporary)]
+    )
+    return [candidate for candidate in candidates if is_utf8(candidate)]
 
 
 def is_utf8(path: Path) -> bool:
@@ -130,10 +132,10 @@ def _prepare_base(base: Path, *, private: bool) -> Path:
 
 def _is_own(base: Path, *, private: bool) -> bool:
     try:
-        found = base.lstat()
+        status = base.lstat()
     except OSError:
         return False
-    return stat.S_ISDIR(found.st_mode) and found.st_uid == os.getuid() and not (private and found.st_mode & 0o077)
+    return stat.S_ISDIR(status.st_mode) and status.st_uid == os.getuid() and not (private and status.st_mode & 0o077)
 
 
 def make(base: Path) -> RunDir:
@@ -144,11 +146,11 @@ def make(base: Path) -> RunDir:
         for part in ("nodes", "log"):
             (path / part).mkdir(mode=0o700)
         # Lock the file before renaming it, so that a running lab's `pid` file is never seen unlocked.
-        unnamed = path / f".{PID_NAME}"
-        lock = os.open(unnamed, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
+        temporary = path / f".{PID_NAME}"
+        lock = os.open(temporary, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         os.write(lock, f"{os.getpid()}\n".encode())
-        unnamed.rename(path / PID_NAME)
+        temporary.rename(path / PID_NAME)
     except FileExistsError:  # another lab chose the same name in the same second
         return make(base)
     except OSError as error:
@@ -172,7 +174,7 @@ def running_in(base: Path) -> list[Path]:
 
 def running(base: Path, others: Iterable[Path] = ()) -> list[Path]:
     """Return the running labs in `base` and `others`, oldest first. `attach` numbers them in this order, from 1."""
-    return sorted((path for place in (base, *others) for path in running_in(place)), key=_modified_at)
+    return sorted((path for candidate in (base, *others) for path in running_in(candidate)), key=_modified_at)
 
 
 def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bool = False) -> Path:
@@ -181,19 +183,19 @@ def find(base: Path, run: str = "", others: Iterable[Path] = (), *, numbered: bo
     With `numbered`, `run` may also be a position in the list. Positions shift when an older lab ends, so they are
     not safe for stopping a lab.
     """
-    found = running(base, others)
-    named = [
+    labs = running(base, others)
+    matches = [
         path
-        for number, path in enumerate(found, 1)
+        for number, path in enumerate(labs, 1)
         if run in (path.name, str(path)) or (numbered and run == str(number))
     ]
-    named = named if run else found
-    if len(named) == 1:
-        return named[0]
-    names = ", ".join(path.name for path in found)
-    if not found:
+    matches = matches if run else labs
+    if len(matches) == 1:
+        return matches[0]
+    names = ", ".join(path.name for path in labs)
+    if not labs:
         raise UsageError("no lab is running: start one with faultline live --keep")
-    if not named:
+    if not matches:
         raise UsageError(f"no lab {run!r} is running; running labs: {names}")
     raise UsageError(f"several labs are running; choose one: {names}")
 
@@ -203,7 +205,7 @@ def is_alive(path: Path) -> bool:
     try:
         lock = os.open(path / PID_NAME, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:
-        return _is_being_made(path)
+        return _is_being_created(path)
     try:
         fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -213,7 +215,7 @@ def is_alive(path: Path) -> bool:
     return False
 
 
-def _is_being_made(path: Path) -> bool:
+def _is_being_created(path: Path) -> bool:
     return time.time() - _modified_at(path) < _CREATION_WITHIN_S
 
 

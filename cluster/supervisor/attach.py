@@ -74,11 +74,11 @@ class PendingEvents:
     """A bounded, ordered queue of the events that have not been sent to a client yet."""
 
     def __init__(self, bound: int = _PENDING_MAX) -> None:
-        self._bound = bound
+        self._capacity = bound
         self._events: dict[int, Event] = {}  # by sequence number
         self._links = 0  # total over the queued fault plans
         self._periodic: dict[tuple[str, ...], int] = {}  # sequence number of the newest event of each periodic kind
-        self._next = 0
+        self._next_sequence = 0
 
     def __len__(self) -> int:
         return len(self._events)
@@ -93,12 +93,12 @@ class PendingEvents:
             older = self._periodic.get(kind)
             if coalesce and older is not None:
                 self._events.pop(older, None)
-            self._periodic[kind] = self._next
-        elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._bound:
+            self._periodic[kind] = self._next_sequence
+        elif len(self._events) + self._links // _LINKS_PER_EVENT >= self._capacity:
             return False
         self._links += _links_of(event)
-        self._events[self._next] = event
-        self._next += 1
+        self._events[self._next_sequence] = event
+        self._next_sequence += 1
         return True
 
     def take(self, count: int) -> tuple[Event, ...]:
@@ -137,9 +137,9 @@ class AttachedClient:
         self._flushed_at = 0.0
         self.has_left = False  # may stay connected afterwards to receive `LabClosed`
         self._events_paused = False
-        self._wants_turns = False
-        self._turn_frames: list[bytes] = []
-        self._turns_missed = 0
+        self._wants_trace = False
+        self._trace_frames: list[bytes] = []
+        self._trace_batches_missed = 0
         self._has_set_breakpoints = False
         self._inbox: deque[SubmitCommand | Goodbye | PauseEvents] = deque()
         self._next_slice: asyncio.Handle | None = None
@@ -155,22 +155,22 @@ class AttachedClient:
             delay_s = _SLOW_BATCH_DELAY_S if isinstance(event, _DELAYABLE_EVENTS) else _BATCH_DELAY_S
             self._flush_by(self._flushed_at + delay_s)
 
-    def offer_turns(self, turns: TraceBatch, frame: bytes) -> None:
-        """Queue a node's step report for a debugger. A busy client misses it; the next report carries the count."""
-        if not self._wants_turns or self._events_paused:
+    def offer_turns(self, batch: TraceBatch, frame: bytes) -> None:
+        """Queue a node's trace batch for a debugger. A busy client misses it; the next batch counts the misses."""
+        if not self._wants_trace or self._events_paused:
             return
         if self._connection.busy:
-            self._turns_missed += 1
+            self._trace_batches_missed += 1
             return
-        if self._turns_missed:
-            frame = CONTROL.encode(replace(turns, missed=turns.missed + self._turns_missed))
-            self._turns_missed = 0
-        self._turn_frames.append(frame)
+        if self._trace_batches_missed:
+            frame = CONTROL.encode(replace(batch, missed=batch.missed + self._trace_batches_missed))
+            self._trace_batches_missed = 0
+        self._trace_frames.append(frame)
         self._flush_by(self._flushed_at + _SLOW_BATCH_DELAY_S)
 
-    def offer_breakpoint_hit(self, caught: BreakpointReached) -> None:
-        if self._wants_turns and not self._events_paused:
-            self._connection.send_message(caught)
+    def offer_breakpoint_hit(self, hit: BreakpointReached) -> None:
+        if self._wants_trace and not self._events_paused:
+            self._connection.send_message(hit)
 
     def pause_events(self, paused: bool, view: ClusterView) -> None:
         """Pause or resume the event stream. On resume, `view` is sent in place of the missed events."""
@@ -178,7 +178,7 @@ class AttachedClient:
             return
         self._events_paused = paused
         self._pending = PendingEvents()
-        self._turn_frames.clear()
+        self._trace_frames.clear()
         if not paused:
             self._connection.send_message(Welcome(self.name, view))
 
@@ -196,9 +196,9 @@ class AttachedClient:
             self._flush_timer.cancel()
             self._flush_timer = None
         self._flushed_at = asyncio.get_running_loop().time()
-        if self._turn_frames:  # first, so that they precede the events that were emitted after them
-            self._connection.write(b"".join(self._turn_frames))
-            self._turn_frames.clear()
+        if self._trace_frames:  # first, so that they precede the events that were emitted after them
+            self._connection.write(b"".join(self._trace_frames))
+            self._trace_frames.clear()
         while len(self._pending) and (force or not self._connection.busy):
             for frame in encode_event_frames(self._pending.take(_BATCH_MAX)):
                 self._connection.write(frame)
@@ -207,7 +207,7 @@ class AttachedClient:
 
     def received(self, message: ControlMessage) -> None:
         if isinstance(message, SubscribeTrace):
-            self._wants_turns = True
+            self._wants_trace = True
             return
         if isinstance(message, SetBreakpoints | ResumeNodes) and not self.observer:
             self._has_set_breakpoints |= isinstance(message, SetBreakpoints)
@@ -270,8 +270,8 @@ class LabAttachServer(AttachServer[AttachedClient]):
 
     Args:
         on_command: Runs a command line. The response arrives as a `CommandDone` event.
-        on_deserted: Called with False when the last operator has left, and with True when an operator asks to end
-            the lab. Returns whether the lab ends.
+        on_deserted: Called with False when the last operator (a client that is not an observer) has left, and
+            with True when an operator asks to end the lab. Returns whether the lab ends.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
 
@@ -285,7 +285,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
         self.on_command = on_command
-        self._on_deserted = on_deserted
+        self._on_operator_left = on_deserted
         self.on_debug_request = on_debug_request
         self.has_had_operator = False
         event_hub.listen(self._broadcast)
@@ -298,15 +298,15 @@ class LabAttachServer(AttachServer[AttachedClient]):
         for client in self.clients:
             client.offer(event)
 
-    def forward_breakpoint_hit(self, caught: BreakpointReached) -> None:
+    def forward_breakpoint_hit(self, hit: BreakpointReached) -> None:
         """Notify the attached debuggers that a node has stopped at a breakpoint."""
         for client in self.clients:
-            client.offer_breakpoint_hit(caught)
+            client.offer_breakpoint_hit(hit)
 
-    def forward_turns(self, turns: TraceBatch, frame: bytes) -> None:
-        """Send a node's step report to the attached debuggers. `frame` is `turns`, already encoded."""
+    def forward_turns(self, batch: TraceBatch, frame: bytes) -> None:
+        """Send a node's trace batch to the attached debuggers. `frame` is `batch`, already encoded."""
         for client in self.clients:
-            client.offer_turns(turns, frame)
+            client.offer_turns(batch, frame)
 
     def greet(self, connection: ControlConnection, hello: Hello) -> ConnectionHandler:
         """Attach a client under a unique name. Raise `ProtocolError` if the server is full."""
@@ -321,11 +321,11 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self._event_hub.emit(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
         return client
 
-    def _unique_name(self, wanted: str) -> str:
+    def _unique_name(self, requested: str) -> str:
         taken = {client.name for client in self.clients}
-        if wanted not in taken:
-            return wanted
-        return next(f"{wanted}{n}" for n in range(2, ATTACHED_CLIENTS_MAX + 3) if f"{wanted}{n}" not in taken)
+        if requested not in taken:
+            return requested
+        return next(f"{requested}{n}" for n in range(2, ATTACHED_CLIENTS_MAX + 3) if f"{requested}{n}" not in taken)
 
     def handle_goodbye(self, client: AttachedClient, end: bool) -> None:
         """Disconnect a departing client. If the lab ends as a result, keep the client until it has `LabClosed`."""
@@ -346,7 +346,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         if client.observer:
             return False
         if end or all(other.observer or other.has_left for other in self.clients):
-            return self._on_deserted(end)
+            return self._on_operator_left(end)
         return False
 
     async def close(self, within_s: float) -> None:

@@ -71,7 +71,7 @@ class LiveCheckers:
         self._lines_queued = 0
         self._key_last_used_us: dict[str, Micros] = {}
         self._overflowed = self._has_late_operation = False
-        self._are_writes_lost = False
+        self._has_lost_writes = False
         self._statuses.pop("acked", None)
 
     # ---- input --------------------------------------------------------------------------------------------------
@@ -108,24 +108,27 @@ class LiveCheckers:
         if self._monitors.feed(event):
             self._emit_invariant_statuses(event.at_us)
 
-    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, lacking: str = "") -> None:
-        """Update the `acked` check from the clients' read-back. `lacking` explains why `counts` is incomplete."""
-        complete = bool(counts) and not lacking and all(count.complete for count in counts)
+    def report_acked_counts(self, counts: list[AckedCountResult], now: Micros, incomplete_reason: str = "") -> None:
+        """Update the `acked` check from the clients' read-back of their acknowledged writes.
+
+        `incomplete_reason`, if not empty, explains why `counts` is incomplete.
+        """
+        complete = bool(counts) and not incomplete_reason and all(count.complete for count in counts)
         acked = sum(count.acked for count in counts)
         lost = sum(count.lost for count in counts)
         examples = tuple(example for count in counts for example in count.examples)[:5]
         if lost:
-            self._are_writes_lost = True
+            self._has_lost_writes = True
             evidence = f"{lost} acknowledged {'write' if lost == 1 else 'writes'} lost: {', '.join(examples)}"
             self._set_status("acked", "violated", evidence, acked, now, _lost_writes_detail(counts))
         elif not complete:
-            if not self._are_writes_lost:
+            if not self._has_lost_writes:
                 self._statuses.pop("acked", None)  # emit the status even if it is unchanged: a caller waits for it
                 self._set_status(
-                    "acked", "unknown", lacking or "the cluster could not be read after the heal", acked, now
+                    "acked", "unknown", incomplete_reason or "the cluster could not be read after the heal", acked, now
                 )
             return
-        elif not self._are_writes_lost:
+        elif not self._has_lost_writes:
             self._set_status("acked", "ok", f"all {acked} present", acked, now)
         self._publish(AckedCounted(now, acked, lost, examples))
 
@@ -182,6 +185,7 @@ class LiveCheckers:
                 self._checker.forget(key)  # adds any violation that it finds to `violations`
 
     def _evidence(self) -> str:
+        """Explain why the linearizability check is violated or unknown, or return "" if it is neither."""
         if self._checker.state == "violated":
             return self._checker.violations[0].evidence
         if self._checker.unknown:
@@ -191,18 +195,18 @@ class LiveCheckers:
         return "operations arrived faster than the checker could process them" if self._overflowed else ""
 
     def _emit_invariant_statuses(self, now: Micros) -> None:
-        for light, status in self._monitors.statuses().items():
-            self._set_status(light, status.state, status.evidence, status.checked, now, status.detail)
+        for check, status in self._monitors.statuses().items():
+            self._set_status(check, status.state, status.evidence, status.checked, now, status.detail)
 
     def _set_status(
-        self, light: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
+        self, check: str, state: str, evidence: str, checked: int, now: Micros, detail: ViolationDetail | None = None
     ) -> None:
         """Emit `LightChanged` if the status differs from the last one emitted."""
-        before = self._statuses.get(light)
+        before = self._statuses.get(check)
         if before is not None and before[:2] == (state, evidence) and before[2] == checked:
             return
-        self._statuses[light] = (state, evidence, checked)
-        self._publish(LightChanged(now, light, state, evidence, checked, detail))
+        self._statuses[check] = (state, evidence, checked)
+        self._publish(LightChanged(now, check, state, evidence, checked, detail))
 
     def take_op_counts(self, now: Micros) -> OpsCounted:
         """Return the operation totals, and the latency percentiles since the previous call."""
@@ -244,9 +248,9 @@ def _lost_writes_detail(counts: list[AckedCountResult]) -> ViolationDetail:
 
 def _is_key_abandoned(key: str, now: Micros) -> bool:
     """Return whether `key` was retired so long ago that only a stalled client could still be using it."""
-    over_us = hot_key_unused_from(key)
-    return over_us is not None and over_us + _KEY_IDLE_US <= now
+    retired_us = hot_key_unused_from(key)
+    return retired_us is not None and retired_us + _KEY_IDLE_US <= now
 
 
-def _quantile(ordered: list[Micros], share: float) -> Micros:
-    return ordered[min(len(ordered) - 1, int(share * len(ordered)))] if ordered else 0
+def _quantile(ordered: list[Micros], fraction: float) -> Micros:
+    return ordered[min(len(ordered) - 1, int(fraction * len(ordered)))] if ordered else 0

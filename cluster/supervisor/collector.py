@@ -27,7 +27,7 @@ _WARN_EVERY_US: Micros = 1_000_000
 
 
 class ProcessRegistry(Protocol):
-    """Lists the processes that may connect, with the current epoch of each. A lab uses its `Fleet`."""
+    """Lists the processes that may connect, with the epoch (start number) of each. A lab uses its `Fleet`."""
 
     @property
     def nodes(self) -> tuple[NodeId, ...]: ...
@@ -45,7 +45,7 @@ class Collector:
 
     Args:
         greet_attached_client: Returns the handler for an attaching client, or raises `ProtocolError`.
-        on_turns: Called with each step report from a node.
+        on_trace_batch: Called with each trace batch from a node.
         on_breakpoint_hit: Called when a node stops at a current breakpoint.
     """
 
@@ -56,15 +56,15 @@ class Collector:
         nodes: ConnectedNodes,
         clients: WorkloadClients,
         greet_attached_client: Callable[[ControlConnection, Hello], ConnectionHandler],
-        on_turns: Callable[[TraceBatch], None] = lambda turns: None,
-        on_breakpoint_hit: Callable[[BreakpointReached], None] = lambda caught: None,
+        on_trace_batch: Callable[[TraceBatch], None] = lambda batch: None,
+        on_breakpoint_hit: Callable[[BreakpointReached], None] = lambda hit: None,
     ) -> None:
         self._registry = registry
         self._event_hub = event_hub
         self._nodes = nodes
         self._clients = clients
         self._greet_attached_client = greet_attached_client
-        self._on_turns = on_turns
+        self._on_trace_batch = on_trace_batch
         self._on_breakpoint_hit = on_breakpoint_hit
         self._server: asyncio.Server | None = None
         self._path = ""
@@ -111,12 +111,14 @@ class Collector:
         self._nodes.add(node)
         return node
 
-    def _report_rejection(self, why: str) -> None:
+    def _report_rejection(self, reason: str) -> None:
         """Count a rejection, and warn at most once per second so that a faulty peer cannot flood the event pane."""
         self.rejections += 1
         if now_us() - self._warned_us >= _WARN_EVERY_US:
             self._warned_us = now_us()
-            self._event_hub.emit(NodeComplaint("", now_us(), f"control socket: {why} ({self.rejections} so far)"))
+            self._event_hub.emit(
+                NodeComplaint("", now_us(), f"control socket: {reason} (total rejections: {self.rejections})")
+            )
 
     # ---- NodeListener -------------------------------------------------------------------------------------------
 
@@ -135,12 +137,12 @@ class Collector:
             if isinstance(event, NodeReady):
                 self._registry.ready(event)
 
-    def handle_turns(self, turns: TraceBatch) -> None:
-        self._on_turns(turns)
+    def handle_turns(self, batch: TraceBatch) -> None:
+        self._on_trace_batch(batch)
 
-    def handle_breakpoint_hit(self, node: NodeConnection, caught: BreakpointReached) -> None:
-        if self._nodes.hold_at_breakpoint(node, caught):
-            self._on_breakpoint_hit(caught)
+    def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None:
+        if self._nodes.hold_at_breakpoint(node, hit):
+            self._on_breakpoint_hit(hit)
 
     def handle_disconnect(self, node: NodeConnection) -> None:
         self._nodes.remove(node)

@@ -57,8 +57,8 @@ class CommittedProgress:
         """Replace the file atomically. Ignore write errors: the nodes report a full disk."""
         if self._newest == self._saved:
             return
-        fresh = self._directory / f"{_FILE}.new"
+        temporary = self._directory / f"{_FILE}.new"
         with suppress(OSError):
-            fresh.write_bytes(msgspec.json.encode(self._newest) + b"\n")
-            fresh.replace(self._directory / _FILE)
+            temporary.write_bytes(msgspec.json.encode(self._newest) + b"\n")
+            temporary.replace(self._directory / _FILE)
             self._saved = self._newest

@@ -85,25 +85,25 @@ class ControlConnection(FramedConnection[ControlMessage]):
         assert self._transport is not None
         self._open_connections.add(self)
         if len(self._open_connections) > CONNECTIONS_MAX:
-            self._reject(f"more than {CONNECTIONS_MAX} connections")
+            self._reject(f"connection closed: too many connections (maximum {CONNECTIONS_MAX})")
             return
         self._transport.set_write_buffer_limits(high=_BUFFER_HIGH_BYTES)
         self._hello_timer = asyncio.get_running_loop().call_later(
-            _HELLO_WITHIN_S, self._reject, f"no Hello within {_HELLO_WITHIN_S:g} s"
+            _HELLO_WITHIN_S, self._reject, f"connection closed: no Hello handshake within {_HELLO_WITHIN_S:g} s"
         )
 
     def data_received(self, data: bytes) -> None:
         super().data_received(data)
         if not self.gone and self._frames.waiting_bytes > self._partial_frame_max:
-            source = "before Hello" if self._handler is None else "from a client"
-            self._reject(f"more than {self._partial_frame_max} bytes {source}")
+            source = "before the Hello handshake" if self._handler is None else "from a client"
+            self._reject(f"connection closed: incomplete frame exceeds {self._partial_frame_max} bytes {source}")
 
     def received(self, message: ControlMessage) -> None:
         if self._handler is not None:
             self._handler.received(message)
             return
         if not isinstance(message, Hello):
-            raise ProtocolError(f"{type(message).__name__} before Hello")
+            raise ProtocolError(f"unexpected {type(message).__name__} before Hello")
         self._cancel_hello_timer()
         self._handler = self._greet(self, message)
         self._partial_frame_max = _ATTACHED_CLIENT_BYTES_MAX if message.kind == "seat" else FRAME_BYTES_MAX

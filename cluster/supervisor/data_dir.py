@@ -52,20 +52,22 @@ class _Version(msgspec.Struct):
 def apply_stored_membership(spec: LabSpec) -> LabSpec:
     """Return the spec with the nodes and initial voters of its data directory. Raise `UsageError` on a conflict."""
     directory = Path(spec.data_dir)
-    group = read_membership(directory) if spec.data_dir else None
-    if group is None:
+    membership = read_membership(directory) if spec.data_dir else None
+    if membership is None:
         return msgspec.structs.replace(spec, nodes=spec.nodes or DEFAULT_NODES)
-    count = len(group.nodes)
-    founders = len(group.founders)
-    if spec.nodes not in (0, count, group.began_with) or (founders and spec.voters not in (0, founders)):
-        voters = f" (initial voters: {founders})" if founders else ""
-        options = f"-n {count}" + (f" --voters {founders}" if founders else "")
+    count = len(membership.nodes)
+    initial_voters = len(membership.founders)
+    if spec.nodes not in (0, count, membership.began_with) or (
+        initial_voters and spec.voters not in (0, initial_voters)
+    ):
+        voters = f" (initial voters: {initial_voters})" if initial_voters else ""
+        options = f"-n {count}" + (f" --voters {initial_voters}" if initial_voters else "")
         raise UsageError(
             f"{directory} holds a lab of {count} node{'s' * (count > 1)}{voters}: "
             f"use {options}, or omit -n and --voters"
         )
     return msgspec.structs.replace(
-        spec, nodes=count, voters=founders or spec.voters, members=group.nodes, founders=group.founders
+        spec, nodes=count, voters=initial_voters or spec.voters, members=membership.nodes, founders=membership.founders
     )
 
 
@@ -90,30 +92,32 @@ def read_membership(directory: Path) -> StoredMembership | None:
         version = msgspec.json.decode(content, type=_Version).version
         if version > VERSION:
             raise NewerFormat(str(path), "membership file", version, VERSION)
-        group = msgspec.json.decode(content, type=StoredMembership)
+        membership = msgspec.json.decode(content, type=StoredMembership)
     except UNDECODABLE as error:
         raise EnvironmentFailed(f"{path} is damaged ({error}): {_REPAIR_HINT}") from error
-    valid_nodes = len({*group.nodes}) == len(group.nodes) <= NODES_MAX and all(map(is_node_id, group.nodes))
-    if not (valid_nodes and group.founders and {*group.founders} <= {*group.nodes}):
+    valid_nodes = len({*membership.nodes}) == len(membership.nodes) <= NODES_MAX and all(
+        map(is_node_id, membership.nodes)
+    )
+    if not (valid_nodes and membership.founders and {*membership.founders} <= {*membership.nodes}):
         raise EnvironmentFailed(f"{path} is damaged (invalid membership): {_REPAIR_HINT}")
-    return group
+    return membership
 
 
 def write_membership(directory: Path, spec: LabSpec, nodes: tuple[NodeId, ...]) -> None:
     """Write `group.json` with the given nodes. Raise `EnvironmentFailed` if it cannot be written."""
-    known = read_membership(directory)
-    began_with = known.began_with if known is not None and known.began_with else spec.nodes
-    group = StoredMembership(nodes=nodes, founders=voters_of(spec), began_with=began_with)
-    if group == known:
+    stored = read_membership(directory)
+    began_with = stored.began_with if stored is not None and stored.began_with else spec.nodes
+    membership = StoredMembership(nodes=nodes, founders=voters_of(spec), began_with=began_with)
+    if membership == stored:
         return
     path = directory / _FILE
-    fresh = directory / f"{_FILE}.new"
+    temporary = directory / f"{_FILE}.new"
     try:
-        with fresh.open("wb") as file:
-            file.write(msgspec.json.encode(group) + b"\n")
+        with temporary.open("wb") as file:
+            file.write(msgspec.json.encode(membership) + b"\n")
             file.flush()
             os.fsync(file.fileno())
-        fresh.replace(path)  # atomic
+        temporary.replace(path)  # atomic
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path}: {error.strerror}") from error
 
@@ -122,17 +126,17 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     """Lock a data directory until `stack` closes. Return an epoch above that of every earlier process on it."""
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
-        claim = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)
+        lock_fd = os.open(path / "opened", os.O_CREAT | os.O_RDWR | os.O_CLOEXEC | os.O_NONBLOCK, 0o600)
     except OSError as error:
         raise EnvironmentFailed(f"cannot use {path} for data: {error.strerror}") from error
-    stack.callback(os.close, claim)
-    if not stat.S_ISREG(os.fstat(claim).st_mode):
+    stack.callback(os.close, lock_fd)
+    if not stat.S_ISREG(os.fstat(lock_fd).st_mode):
         raise RejectedFile(str(path / "opened"), "is not a regular file")
     try:
-        fcntl.flock(claim, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(lock_fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         raise EnvironmentFailed(f"{path} is in use by a running lab") from None
-    text = os.read(claim, 32).decode("ascii", "replace").strip()
+    text = os.read(lock_fd, 32).decode("ascii", "replace").strip()
     if text and not (text.isdecimal() and len(text) < 10):
         raise EnvironmentFailed(
             f"{path / 'opened'} is damaged: "
@@ -142,10 +146,10 @@ def claim(path: Path, spec: LabSpec, stack: ExitStack) -> int:
     stored = apply_stored_membership(spec)
     if nodes_of(stored) != nodes_of(spec) or voters_of(stored) != voters_of(spec):
         raise EnvironmentFailed(f"{path} was just modified by another lab: try again")
-    opened = int(text or "0") + 1
+    times_opened = int(text or "0") + 1
     try:
-        os.pwrite(claim, f"{opened}\n".encode(), 0)
+        os.pwrite(lock_fd, f"{times_opened}\n".encode(), 0)
     except OSError as error:
         raise EnvironmentFailed(f"cannot write {path / 'opened'}: {error.strerror}") from error
     write_membership(path, spec, nodes_of(spec))  # last, so that a failed claim does not fix the membership
-    return opened * 10_000
+    return times_opened * 10_000

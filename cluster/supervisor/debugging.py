@@ -1,6 +1,6 @@
 """Connects the debugger in an attached client to the nodes. This traffic bypasses the event hub.
 
-Invariant: the supervisor forwards step reports (`TraceBatch`) without decoding their contents.
+Invariant: the supervisor forwards trace batches (the steps that a node has executed) without decoding their contents.
 """
 
 from __future__ import annotations
@@ -23,19 +23,19 @@ def handle_debug_request(nodes: ConnectedNodes, time: TimeControl, request: SetB
 
 
 class DebugRelay:
-    """Forwards the nodes' step reports and breakpoint hits. `record` receives each step report as an encoded frame."""
+    """Forwards the nodes' trace batches and breakpoint hits. `record` receives each batch as an encoded frame."""
 
     def __init__(self, time: TimeControl, attach_server: LabAttachServer, record: Callable[[bytes], None]) -> None:
         self._time = time
         self._attach_server = attach_server
         self._record = record
 
-    def forward_turns(self, turns: TraceBatch) -> None:
-        frame = CONTROL.encode(turns)
+    def forward_turns(self, batch: TraceBatch) -> None:
+        frame = CONTROL.encode(batch)
         self._record(frame)
-        self._attach_server.forward_turns(turns, frame)
+        self._attach_server.forward_turns(batch, frame)
 
-    def forward_breakpoint_hit(self, caught: BreakpointReached) -> None:
+    def forward_breakpoint_hit(self, hit: BreakpointReached) -> None:
         """Freeze the rest of the lab along with the stopped node, and notify the debuggers."""
         self._time.ensure_frozen()
-        self._attach_server.forward_breakpoint_hit(caught)
+        self._attach_server.forward_breakpoint_hit(hit)

@@ -50,16 +50,16 @@ class EventHub:
 
     def _wake(self) -> None:
         for waiting in list(self._waiting_conditions):
-            holds, future = waiting
-            if not future.done() and holds(self.view):
+            condition, future = waiting
+            if not future.done() and condition(self.view):
                 future.set_result(True)
 
-    async def wait_until(self, holds: Callable[[ClusterView], bool], within_us: Micros) -> bool:
-        """Wait until the view satisfies `holds`. Return False on timeout."""
-        if holds(self.view):
+    async def wait_until(self, condition: Callable[[ClusterView], bool], within_us: Micros) -> bool:
+        """Wait until the view satisfies `condition`. Return False on timeout."""
+        if condition(self.view):
             return True
         future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-        waiting = (holds, future)
+        waiting = (condition, future)
         self._waiting_conditions.append(waiting)
         try:
             return await asyncio.wait_for(future, within_us / SECOND)

@@ -35,7 +35,7 @@ from cluster.telemetry.script.results import repetition_client_name
 _WAITING_MAX = 32
 _OPERATION_WITHIN_S = COMMAND_TIMEOUT_US / SECOND
 
-# A plain string is the detail of a successful command.
+# A plain string is the message of a successful command.
 Response = str | CommandResult
 CommandAnswer = Response | Awaitable[Response]
 
@@ -51,44 +51,48 @@ class CommandExecutor:
         self._resetting = False
         self._numbered_rumours = 0
 
-    def execute(self, seat: str, request: int, text: str, observer: bool = False) -> None:
-        """Run a command line. The result is emitted as `CommandDone`, either now or when the command finishes."""
+    def execute(self, issuer: str, request: int, text: str, observer: bool = False) -> None:
+        """Run a command line. The result is emitted as `CommandDone`, either now or when the command finishes.
+
+        `issuer` is the name of the client that sent the command, and `request` is that client's request number.
+        """
         try:
             if self._lab.ending:
                 raise UsageError("the lab is shutting down")
             if observer:
                 raise UsageError("observers cannot run commands")
             command = parse(text)
-            answer = self._dispatch(command, seat, text)
+            pending = self._dispatch(command, issuer, text)
         except UsageError as error:
-            self._respond(seat, request, text, classify_error(error))
+            self._respond(issuer, request, text, classify_error(error))
             return
-        if isinstance(answer, str | CommandResult):
-            self._respond(seat, request, text, answer)
+        if isinstance(pending, str | CommandResult):
+            self._respond(issuer, request, text, pending)
             return
-        task = self._lab.tasks.create_task(self._respond_later(seat, request, text, answer))
+        task = self._lab.tasks.create_task(self._respond_later(issuer, request, text, pending))
         if not isinstance(command, model.Expect):  # an open expectation occupies no node and no client
             self._waiting.add(task)
             task.add_done_callback(self._waiting.discard)
 
-    async def _respond_later(self, seat: str, request: int, text: str, answer: Awaitable[Response]) -> None:
+    async def _respond_later(self, issuer: str, request: int, text: str, pending: Awaitable[Response]) -> None:
         try:
-            response = await answer
+            response = await pending
         except UsageError as error:
             response = classify_error(error)
-        self._respond(seat, request, text, response)
+        self._respond(issuer, request, text, response)
 
-    def _respond(self, seat: str, request: int, text: str, response: Response) -> None:
+    def _respond(self, issuer: str, request: int, text: str, response: Response) -> None:
         result = CommandResult(CommandOutcome.DONE, response) if isinstance(response, str) else response
-        self._lab.event_hub.emit(CommandDone.from_result(now_us(), seat, request, text, result))
+        self._lab.event_hub.emit(CommandDone.from_result(now_us(), issuer, request, text, result))
 
-    def _dispatch(self, command: model.Command, seat: str, asked: str) -> CommandAnswer:
+    def _dispatch(self, command: model.Command, issuer: str, text: str) -> CommandAnswer:
+        """Resolve a command's targets and call its handler. `text` is the command line as it was typed."""
         self._expectations.conclude_expired()
         roster = build_roster(self._lab.event_hub.view, self._lab.rng.randrange(1 << 30))
         if isinstance(command, model.Expect):
-            return self._expect(command, roster, seat)
-        concrete = command.resolved(roster)
-        if self._resetting and not isinstance(concrete, model.Get | model.Keep):
+            return self._expect(command, roster, issuer)
+        resolved = command.resolved(roster)
+        if self._resetting and not isinstance(resolved, model.Get | model.Keep):
             raise UsageError("a reset is in progress: wait for it to finish")
         if isinstance(command, model.Heal):
             return self._heal(command, command.resolved(roster))
@@ -96,13 +100,13 @@ class CommandExecutor:
             return self._restart(command, command.resolved(roster))
         if isinstance(command, model.Resume):
             return self._resume(command, command.resolved(roster))
-        if isinstance(concrete, model.Pause | model.Crash):
-            return self._pause_or_crash(concrete, roster, seat, asked)
-        if isinstance(concrete, model.Fault):
-            return self._begin(concrete, roster, seat, asked)
-        if isinstance(concrete, model.Every):
-            return self._repeat(concrete, roster, seat, asked)
-        return _VERBS[type(concrete)](self, concrete, seat)
+        if isinstance(resolved, model.Pause | model.Crash):
+            return self._pause_or_crash(resolved, roster, issuer, text)
+        if isinstance(resolved, model.Fault):
+            return self._begin(resolved, roster, issuer, text)
+        if isinstance(resolved, model.Every):
+            return self._repeat(resolved, roster, issuer, text)
+        return _VERBS[type(resolved)](self, resolved, issuer)
 
     def _down_nodes(self) -> list[NodeId]:
         """Return the nodes that have no process or whose process is being killed."""
@@ -111,22 +115,24 @@ class CommandExecutor:
 
     # ---- faults -------------------------------------------------------------------------------------------------
 
-    def _begin(self, fault: model.Fault, roster: Roster, seat: str, asked: str) -> CommandResult:
-        lease = self._lab.leases.grant(fault, roster, asked, seat, now_us())
+    def _begin(self, fault: model.Fault, roster: Roster, issuer: str, text: str) -> CommandResult:
+        lease = self._lab.leases.grant(fault, roster, text, issuer, now_us())
         self._lab.faults.begin(lease)
         return _lease_result(lease)
 
-    def _repeat(self, every: model.Every, roster: Roster, seat: str, asked: str) -> CommandResult:
-        lease = self._lab.leases.grant(every, roster, asked, seat, now_us())
+    def _repeat(self, every: model.Every, roster: Roster, issuer: str, text: str) -> CommandResult:
+        lease = self._lab.leases.grant(every, roster, text, issuer, now_us())
         self._lab.faults.begin(lease)
         self._lab.tasks.create_task(repeat(lease, self._lab.leases, self._lab.clock, self.execute))
         return _lease_result(lease)
 
-    def _expect(self, expect: model.Expect, roster: Roster, seat: str) -> CommandAnswer:
-        is_repeated = any(repetition_client_name(lease.id) == seat for lease in self._lab.leases.active())
-        return self._expectations.start(expect, roster, seat if is_repeated else "")
+    def _expect(self, expect: model.Expect, roster: Roster, issuer: str) -> CommandAnswer:
+        is_repeated = any(repetition_client_name(lease.id) == issuer for lease in self._lab.leases.active())
+        return self._expectations.start(expect, roster, issuer if is_repeated else "")
 
-    def _pause_or_crash(self, fault: model.Pause | model.Crash, roster: Roster, seat: str, asked: str) -> CommandResult:
+    def _pause_or_crash(
+        self, fault: model.Pause | model.Crash, roster: Roster, issuer: str, text: str
+    ) -> CommandResult:
         """Pause or crash the targets that have a process. Reject the command if all of them are down.
 
         A target that still awaits its first start is started now. Otherwise it would soon start despite the fault.
@@ -137,7 +143,7 @@ class CommandExecutor:
         targets = preconditions.select_stop_targets(fault, down)
         kind: type[model.Pause] | type[model.Crash] = type(fault)
         # Grant before releasing anything, so that a rejected command changes nothing.
-        lease = self._lab.leases.grant(kind(targets=targets, for_us=fault.for_us), roster, asked, seat, now_us())
+        lease = self._lab.leases.grant(kind(targets=targets, for_us=fault.for_us), roster, text, issuer, now_us())
         if isinstance(fault, model.Crash):
             self._lab.faults.release(model.Pause, targets, ENDED_BY_CRASH)
         for node in unstarted:
@@ -145,18 +151,18 @@ class CommandExecutor:
         self._lab.faults.begin(lease)
         return _lease_result(lease)
 
-    def _heal(self, asked: model.Heal, heal: model.Heal) -> str:
+    def _heal(self, unresolved: model.Heal, heal: model.Heal) -> str:
         leases = self._lab.leases.matching(heal)
         self._expectations.cancel_repeated(leases, everything=heal == model.Heal())
         if not heal.targets and not len(self._lab.leases):
             # Verify even if there is nothing to heal: the operator wants the result.
             self._lab.workload.verify_acked_writes()
-        preconditions.check_heal(asked, heal, leases)
+        preconditions.check_heal(unresolved, heal, leases)
         self._lab.faults.end_and_reconcile(leases, "healed")
         return describe_ended(leases)
 
-    def _undo(self, _undo: model.Undo, seat: str) -> str:
-        lease = self._lab.leases.newest_of(seat)
+    def _undo(self, _undo: model.Undo, issuer: str) -> str:
+        lease = self._lab.leases.newest_of(issuer)
         if lease is None:
             raise UsageError("nothing to undo: you have no active faults")
         self._expectations.cancel_repeated((lease,))
@@ -165,9 +171,9 @@ class CommandExecutor:
 
     # ---- processes and disks ------------------------------------------------------------------------------------
 
-    def _restart(self, asked: model.Restart, restart: model.Restart) -> str:
+    def _restart(self, unresolved: model.Restart, restart: model.Restart) -> str:
         fleet = self._lab.fleet
-        down = preconditions.select_restart_targets(asked, restart, self._down_nodes())
+        down = preconditions.select_restart_targets(unresolved, restart, self._down_nodes())
         self._lab.faults.release(model.Crash, down, "undone")
         self._lab.faults.reconcile(because="restarted by the operator")
         for node in down:
@@ -175,59 +181,59 @@ class CommandExecutor:
                 self._lab.members.start_node(node, "restarted by the operator")
         return f"restarting {', '.join(down)} from disk"
 
-    def _resume(self, asked: model.Resume, resume: model.Resume) -> str:
+    def _resume(self, unresolved: model.Resume, resume: model.Resume) -> str:
         paused = [node for node in resume.targets if self._lab.leases.paused(node)]
         if not paused:
             self._check_not_frozen()
-        nodes = preconditions.select_resume_targets(asked, resume, paused)
+        nodes = preconditions.select_resume_targets(unresolved, resume, paused)
         self._lab.faults.release(model.Pause, nodes, "healed")
         self._lab.faults.reconcile(because="resume command")
         if not len(self._lab.leases):
             self._lab.workload.verify_acked_writes()
         return f"resumed {', '.join(nodes)}"
 
-    def _wipe(self, wipe: model.Wipe, seat: str) -> str:
+    def _wipe(self, wipe: model.Wipe, issuer: str) -> str:
         preconditions.check_wipe(wipe, [node for node in wipe.targets if self._lab.fleet.has_process(node)])
-        number = self._lab.leases.next_id()
+        fault_id = self._lab.leases.next_id()
         text = wipe.canonical()
         now = now_us()
         for node in wipe.targets:
             self._lab.wipe(node)
         self._lab.event_hub.emit(
-            FaultBegan(now, number, "wipe", text, text, wipe.targets, 0, seat),
-            FaultEnded(now, number, "done", "the data on disk is lost"),
+            FaultBegan(now, fault_id, "wipe", text, text, wipe.targets, 0, issuer),
+            FaultEnded(now, fault_id, "done", "the data on disk is lost"),
         )
         return f"wiped {', '.join(wipe.targets)}"
 
     # ---- the whole lab ------------------------------------------------------------------------------------------
 
-    def _freeze(self, _freeze: model.Freeze, seat: str) -> str:
+    def _freeze(self, _freeze: model.Freeze, issuer: str) -> str:
         if self._lab.leases.frozen:
             raise UsageError("the lab is already frozen: use resume to continue")
         self._lab.time.freeze()
         return "lab frozen; use resume to continue"
 
-    def _thaw(self, _thaw: model.Thaw, seat: str) -> str:
+    def _thaw(self, _thaw: model.Thaw, issuer: str) -> str:
         if not (self._lab.leases.frozen or self._lab.time.freeze_at):
             raise UsageError("the lab is not frozen; to resume a paused node, name it: resume n2")
         self._lab.time.resume()
         return "lab resumed"
 
-    def _run_to(self, wanted: model.RunTo, seat: str) -> str:
-        self._lab.time.resume(freeze_at=wanted.moment)
+    def _run_to(self, command: model.RunTo, issuer: str) -> str:
+        self._lab.time.resume(freeze_at=command.moment)
         return "the lab will freeze when the next leader is elected"
 
-    def _keep(self, _keep: model.Keep, seat: str) -> str:
+    def _keep(self, _keep: model.Keep, issuer: str) -> str:
         self._lab.kept = True
         self._lab.event_hub.emit(LabKept(now_us()))
         return "the lab will keep running: reattach with faultline attach, or stop it with faultline attach --stop"
 
-    def _messages(self, wanted: model.Messages, seat: str) -> str:
-        self._lab.nodes.set_recording(on=wanted.on)
-        return "message recording on" if wanted.on else "message recording off"
+    def _messages(self, command: model.Messages, issuer: str) -> str:
+        self._lab.nodes.set_recording(on=command.on)
+        return "message recording on" if command.on else "message recording off"
 
-    def _pace(self, wanted: model.Pace | model.PaceStep, seat: str) -> str:
-        pace = wanted.pace if isinstance(wanted, model.Pace) else wanted.after(self._lab.leases.pace)
+    def _pace(self, command: model.Pace | model.PaceStep, issuer: str) -> str:
+        pace = command.pace if isinstance(command, model.Pace) else command.after(self._lab.leases.pace)
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 
@@ -240,32 +246,32 @@ class CommandExecutor:
             has_leader = await self._lab.reset()
         finally:
             self._resetting = False
-        took_s = (now_us() - began_us) / 1e6
+        elapsed_s = (now_us() - began_us) / 1e6
         if not has_leader:
-            raise CommandFailed(f"cluster reset, but no leader was elected within {took_s:.1f} s")
-        return f"cluster reset in {took_s:.1f} s"
+            raise CommandFailed(f"cluster reset, but no leader was elected within {elapsed_s:.1f} s")
+        return f"cluster reset in {elapsed_s:.1f} s"
 
-    def _reset(self, _reset: model.Reset, seat: str) -> CommandAnswer:
+    def _reset(self, _reset: model.Reset, issuer: str) -> CommandAnswer:
         self._resetting = True
         return self._reset_lab()
 
     # ---- protocols and data -------------------------------------------------------------------------------------
 
-    def _transfer(self, transfer: model.Transfer, seat: str) -> CommandAnswer:
+    def _transfer(self, transfer: model.Transfer, issuer: str) -> CommandAnswer:
         preconditions.check_transfer(transfer, build_roster(self._lab.event_hub.view))
         self._check_can_wait()
         return self._leader_requests.execute(transfer)
 
-    def _add(self, add: model.Add, seat: str) -> CommandAnswer:
+    def _add(self, add: model.Add, issuer: str) -> CommandAnswer:
         self._check_can_wait()
         self._add_missing_nodes(add.nodes)  # at once, because the next line may name the new node
         return self._leader_requests.execute(add)
 
-    def _remove(self, remove: model.Remove, seat: str) -> CommandAnswer:
+    def _remove(self, remove: model.Remove, issuer: str) -> CommandAnswer:
         self._check_can_wait()
         return self._leader_requests.execute(remove)
 
-    def _replace(self, change: model.Replace, seat: str) -> CommandAnswer:
+    def _replace(self, change: model.Replace, issuer: str) -> CommandAnswer:
         preconditions.check_replace(change, self._lab.event_hub.view)
         self._check_can_wait()
         self._add_missing_nodes((change.node,))
@@ -292,7 +298,7 @@ class CommandExecutor:
             except EnvironmentFailed as error:
                 raise UsageError(str(error)) from error
 
-    def _rumour(self, rumour: model.Rumour, seat: str) -> str:
+    def _rumour(self, rumour: model.Rumour, issuer: str) -> str:
         self._check_not_frozen()
         running = build_roster(self._lab.event_hub.view).running
         text = rumour.text or f"rumor {self._numbered_rumours + 1}"
@@ -304,10 +310,10 @@ class CommandExecutor:
             running = tuple(other for other in running if other != node)
         raise UsageError("no node is running to receive the rumor")
 
-    def _put(self, put: model.Put, seat: str) -> CommandAnswer:
+    def _put(self, put: model.Put, issuer: str) -> CommandAnswer:
         return self._run_client_operation("put", put.key, put.value, "")
 
-    def _get(self, get: model.Get, seat: str) -> CommandAnswer:
+    def _get(self, get: model.Get, issuer: str) -> CommandAnswer:
         return self._run_client_operation("get", get.key, "", get.mode)
 
     def _run_client_operation(self, verb: str, key: str, value: str, mode: str) -> CommandAnswer:
@@ -318,27 +324,27 @@ class CommandExecutor:
             client = await self._lab.clients.pick(number, _OPERATION_WITHIN_S)
             if client is None:
                 raise CommandFailed("no workload client is connected")
-            ran = await client.run_once(verb, key, value, mode, _OPERATION_WITHIN_S)
-            if ran is None:
+            result = await client.run_once(verb, key, value, mode, _OPERATION_WITHIN_S)
+            if result is None:
                 raise CommandFailed(f"no response within {_OPERATION_WITHIN_S:g} s; the outcome is unknown")
-            if ran.outcome != "ok":
-                raise CommandFailed(f"{ran.outcome}: {ran.text}")
+            if result.outcome != "ok":
+                raise CommandFailed(f"{result.outcome}: {result.text}")
             if verb == "put":
                 self._lab.checkers.record_write(now_us())
-            return CommandResult(CommandOutcome.DONE, ran.text, ran.value)
+            return CommandResult(CommandOutcome.DONE, result.text, result.value)
 
         return operate()
 
-    def _workload(self, workload: model.Workload, seat: str) -> str:
+    def _workload(self, workload: model.Workload, issuer: str) -> str:
         if workload.rate is None and not self._lab.workload.rate:
             self._lab.workload.rate = 40.0
         rate = self._lab.workload.rate if workload.rate is None else float(workload.rate)
         self._lab.workload.set_rate(rate)
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
-    def _set(self, toggle: model.SetToggle, seat: str) -> str:
-        self._lab.members.policy = with_setting(self._lab.members.policy, toggle.toggle, toggle.value)
-        return f"{toggle.toggle} set to {toggle.value}; applies to each node when it next starts"
+    def _set(self, command: model.SetToggle, issuer: str) -> str:
+        self._lab.members.policy = with_setting(self._lab.members.policy, command.toggle, command.value)
+        return f"{command.toggle} set to {command.value}; applies to each node when it next starts"
 
 
 def _lease_result(lease: Lease) -> CommandResult:

@@ -1,5 +1,7 @@
 """Applies a lab's fault leases to its processes and network, and expires them.
 
+A lease is the record of one active fault: its ID, targets and deadline.
+
 Invariant: after every change to the leases, `reconcile` derives the state of the processes and the fault plan from
 *all* active leases. Overlapping faults therefore need no undo logic of their own.
 """
@@ -112,11 +114,11 @@ class FaultInjector:
         self.schedule_expiry()
 
     def _crash(self, node: NodeId) -> None:
-        number = next(lease.id for lease in self._leases.active() if lease.kind == "crash" and node in lease.targets)
+        fault_id = next(lease.id for lease in self._leases.active() if lease.kind == "crash" and node in lease.targets)
         if self._fleet.should_run(node):
-            self._fleet.set_running(node, False, f"crash #{number}")
+            self._fleet.set_running(node, False, f"crash #{fault_id}")
         # Kill before unpausing, so that a stopped process never runs again. Its successor starts unpaused.
-        self._fleet.set_paused(node, self._leases.frozen, f"crash #{number}")
+        self._fleet.set_paused(node, self._leases.frozen, f"crash #{fault_id}")
         self._crashed.add(node)
 
     def _pause_reason(self, node: NodeId) -> str:

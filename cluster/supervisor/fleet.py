@@ -1,5 +1,7 @@
 """The processes of one lab: reconciles the desired state of each (running, paused) with its actual state.
 
+A member is a node or a workload client. Its processes are forked by the zygote (see `cluster.processes.zygote`).
+
 Invariants:
 - Every change goes through one reconcile step, which sends the one signal or fork that is needed next.
 - `ProcessChanged` is emitted when the kernel reports a change, never when a signal is sent.
@@ -31,7 +33,7 @@ class ManagedProcess:
     """The desired and actual state of one node or workload client."""
 
     name: str
-    recipe: LaunchBuilder
+    recipe: LaunchBuilder  # builds the launch parameters for each start
     is_node: bool
     # Desired state.
     wanted: bool = False  # should have a process
@@ -62,9 +64,9 @@ class Fleet:
         self._by_process: dict[str, ManagedProcess] = {}
         self._exits: list[asyncio.Future[None]] = []
 
-    def register(self, name: str, recipe: LaunchBuilder, *, is_node: bool) -> None:
+    def register(self, name: str, build_launch: LaunchBuilder, *, is_node: bool) -> None:
         """Add a member without starting it."""
-        self._members[name] = ManagedProcess(name, recipe, is_node, epoch=self._first_epoch)
+        self._members[name] = ManagedProcess(name, build_launch, is_node, epoch=self._first_epoch)
 
     # ---- queries ------------------------------------------------------------------------------------------------
 
@@ -96,8 +98,8 @@ class Fleet:
 
     async def wait_for_exit(self, names: Iterable[str]) -> None:
         """Wait until none of the members has a process."""
-        waited = tuple(names)
-        while any(self.has_process(name) for name in waited):
+        awaited_names = tuple(names)
+        while any(self.has_process(name) for name in awaited_names):
             exit_seen: asyncio.Future[None] = asyncio.get_running_loop().create_future()
             self._exits.append(exit_seen)
             await exit_seen
@@ -111,11 +113,11 @@ class Fleet:
         member.why = why
         self._reconcile(member)
 
-    def set_paused(self, name: str, held: bool, why: str) -> None:
+    def set_paused(self, name: str, paused: bool, why: str) -> None:
         """Pause or resume the member. The setting also applies to processes that start later."""
         member = self._members[name]
-        if member.held != held:
-            member.held = held
+        if member.held != paused:
+            member.held = paused
             member.why = why
             self._reconcile(member)
 

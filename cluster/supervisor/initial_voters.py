@@ -62,6 +62,6 @@ def _voters_before_change(first: Membership, nodes: Sequence[NodeId]) -> tuple[N
     """
     if first.outgoing:
         return tuple(node for node in first.outgoing if node in nodes)
-    count = max(place for place, node in enumerate(nodes, 1) if node in first.voters)
-    last_left = count == len(first.voters) and not (first.learners or first.goal)
-    return tuple(nodes[: count + last_left])
+    count = max(position for position, node in enumerate(nodes, 1) if node in first.voters)
+    is_last_voter_removed = count == len(first.voters) and not (first.learners or first.goal)
+    return tuple(nodes[: count + is_last_voter_removed])

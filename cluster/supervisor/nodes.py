@@ -38,9 +38,9 @@ class NodeListener(Protocol):
 
     def handle_batch(self, node: NodeConnection, batch: Batch) -> None: ...
 
-    def handle_turns(self, turns: TraceBatch) -> None: ...
+    def handle_turns(self, batch: TraceBatch) -> None: ...
 
-    def handle_breakpoint_hit(self, node: NodeConnection, caught: BreakpointReached) -> None: ...
+    def handle_breakpoint_hit(self, node: NodeConnection, hit: BreakpointReached) -> None: ...
 
     def handle_disconnect(self, node: NodeConnection) -> None: ...
 
@@ -126,8 +126,8 @@ class ConnectedNodes:
 
     def add(self, node: NodeConnection) -> None:
         """Register a connection. Raise `ProtocolError` if the same process is already connected."""
-        known = self._connections.get(node.node)
-        if known is not None and known.epoch == node.epoch:
+        previous = self._connections.get(node.node)
+        if previous is not None and previous.epoch == node.epoch:
             raise ProtocolError(f"node {node.node} is already connected")
         self._connections[node.node] = node
         # The node's spec lacks whatever has changed since its process was started.
@@ -164,9 +164,9 @@ class ConnectedNodes:
 
     def set_members(self, members: MembersChanged) -> None:
         """Update the membership. Connected nodes are notified only if the addresses have changed."""
-        known = self._members
+        previous = self._members
         self._members = members
-        if known is None or known.members != members.members:
+        if previous is None or previous.members != members.members:
             self._broadcast(members)
 
     def set_recording(self, *, on: bool) -> None:
@@ -182,9 +182,9 @@ class ConnectedNodes:
             self.set_recording(on=True)
         self._broadcast(self._breakpoints)
 
-    def hold_at_breakpoint(self, node: NodeConnection, caught: BreakpointReached) -> bool:
+    def hold_at_breakpoint(self, node: NodeConnection, hit: BreakpointReached) -> bool:
         """Keep a node at the breakpoint that it hit. If that breakpoint is outdated, continue it and return False."""
-        if caught.version != self._breakpoints.version:
+        if hit.version != self._breakpoints.version:
             node.send(ResumeNodes(()))
             return False
         self._at_breakpoint.append(node)

@@ -3,7 +3,7 @@
 Invariants:
 - The zygote is forked before this process has an event loop or a thread.
 - Until an operator attaches, the lab runs only as long as the pipe from the UI process is open. After that, it runs
-  as long as an operator is attached, unless it is kept.
+  as long as an operator is attached, unless it is kept (`--keep`).
 - The lab is shut down in one place, `_serve`. Other code only requests the shutdown.
 - On any exit, the run directory is removed and no child process remains.
 """
@@ -57,11 +57,11 @@ EXIT_NOT_CLEAN = 1
 _TICK_S = 0.25
 
 
-def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
+def run(spec: LabSpec, ui_pipe: int, answer: BinaryIO) -> int:
     """Run a lab until it ends, and return the exit code.
 
     Args:
-        tie: A pipe that reaches EOF when the UI process exits.
+        ui_pipe: A pipe that reaches EOF when the UI process exits.
         answer: Receives the startup response, `Opened` or `NotOpened`.
     """
     with ExitStack() as stack:
@@ -90,7 +90,9 @@ def run(spec: LabSpec, tie: int, answer: BinaryIO) -> int:
                 describe_limit_error(error) or f"{error.filename or 'the system'}: {error.strerror}",
                 usage=False,
             )
-        clean = asyncio.run(_serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), records, tie, answer))
+        clean = asyncio.run(
+            _serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), records, ui_pipe, answer)
+        )
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
 
@@ -110,13 +112,15 @@ def with_seed(spec: LabSpec) -> LabSpec:
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
 
-def _refuse(answer: BinaryIO, why: str, *, usage: bool) -> int:
-    answer.write(STARTUP_ANSWER.encode(NotOpened(why, usage)))
-    answer.flush()
+def _refuse(response_pipe: BinaryIO, why: str, *, usage: bool) -> int:
+    """Send `NotOpened` to the UI process, and return the exit code for a usage or an environment error."""
+    response_pipe.write(STARTUP_ANSWER.encode(NotOpened(why, usage)))
+    response_pipe.flush()
     return EXIT_USAGE if usage else EXIT_ENVIRONMENT
 
 
 def _prepare_location(spec: LabSpec, run_dir: rundir.RunDir, stack: ExitStack) -> LabLocation:
+    """Lock the data directory, create the clock file and allocate ports. `stack` releases the lock and ports."""
     nodes_dir = run_dir.path / "nodes"
     first_epoch = 0
     if spec.data_dir:
@@ -150,15 +154,17 @@ class _Records:
     """The files that a lab writes: the client history and the optional recording."""
 
     def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
-        self._losses: list[CommandResult] = []
+        self._write_failures: list[CommandResult] = []
         self.journal = (
-            Journal(spec.record, partial(self._record_loss, CommandOutcome.RECORDING_STOPPED)) if spec.record else None
+            Journal(spec.record, partial(self._record_write_failure, CommandOutcome.RECORDING_STOPPED))
+            if spec.record
+            else None
         )
         history_path = spec.history or str(run_dir.path / "history.jsonl")
-        self.history = HistoryFile(history_path, partial(self._record_loss, CommandOutcome.HISTORY_STOPPED))
+        self.history = HistoryFile(history_path, partial(self._record_write_failure, CommandOutcome.HISTORY_STOPPED))
 
-    def _record_loss(self, outcome: CommandOutcome, detail: str) -> None:
-        self._losses.append(CommandResult(outcome, detail))
+    def _record_write_failure(self, outcome: CommandOutcome, detail: str) -> None:
+        self._write_failures.append(CommandResult(outcome, detail))
 
     def event(self, event: Event) -> None:
         if self.journal is not None:
@@ -179,8 +185,8 @@ class _Records:
 
     def report_write_failures(self, event_hub: EventHub) -> None:
         """Emit one event for each write failure that has not been reported yet."""
-        while self._losses:
-            event_hub.emit(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._losses.pop(0)))
+        while self._write_failures:
+            event_hub.emit(CommandDone.from_result(now_us(), RECORDER, 0, "record", self._write_failures.pop(0)))
 
     def close(self) -> None:
         if self.journal is not None:
@@ -191,15 +197,20 @@ class _Records:
 class _UiPipe(asyncio.Protocol):
     """The pipe from the UI process. Only its EOF matters."""
 
-    def __init__(self, broken: asyncio.Event) -> None:
-        self._broken = broken
+    def __init__(self, closed: asyncio.Event) -> None:
+        self._closed = closed
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._broken.set()
+        self._closed.set()
 
 
 async def _serve(
-    spec: LabSpec, location: LabLocation, children: ProcessOwner, records: _Records, tie: int, answer: BinaryIO
+    spec: LabSpec,
+    location: LabLocation,
+    children: ProcessOwner,
+    records: _Records,
+    ui_pipe: int,
+    response_pipe: BinaryIO,
 ) -> bool:
     """Assemble the lab, serve it until it is asked to end, and return whether it shut down cleanly."""
     loop = asyncio.get_running_loop()
@@ -243,9 +254,9 @@ async def _serve(
         async with tasks:
             await collector.open(location.socket_path)
             _end_on_signals(loop, end, lab)
-            await _watch_ui_pipe(loop, tie, attach_server, end, tasks)
-            answer.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
-            answer.close()
+            await _watch_ui_pipe(loop, ui_pipe, attach_server, end, tasks)
+            response_pipe.write(STARTUP_ANSWER.encode(Opened(str(Path(location.socket_path).parent), os.getpid())))
+            response_pipe.close()
             lab.open()
             startup.complete(lab)
             tasks.create_task(_run_periodic_work(lab, records, attach_server))
@@ -285,17 +296,17 @@ def _end_on_signals(loop: asyncio.AbstractEventLoop, end: Callable[[str], None],
 
 async def _watch_ui_pipe(
     loop: asyncio.AbstractEventLoop,
-    tie: int,
+    ui_pipe: int,
     attach_server: LabAttachServer,
     end: Callable[[str], None],
     tasks: asyncio.TaskGroup,
 ) -> None:
     """End the lab if the UI process exits before any operator has attached."""
-    broken = asyncio.Event()
-    await loop.connect_read_pipe(lambda: _UiPipe(broken), os.fdopen(tie, "rb", buffering=0))
+    closed = asyncio.Event()
+    await loop.connect_read_pipe(lambda: _UiPipe(closed), os.fdopen(ui_pipe, "rb", buffering=0))
 
     async def watch() -> None:
-        await broken.wait()
+        await closed.wait()
         if not attach_server.has_had_operator:
             end("the UI process exited")
 
@@ -322,15 +333,15 @@ async def _run_periodic_work(lab: Lab, records: _Records, attach_server: LabAtta
 
 def main() -> int:
     """Run `python -m cluster.supervisor`. The spec arrives on standard input, which stays open while the UI runs."""
-    answer = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
+    response_pipe = os.fdopen(os.dup(sys.stdout.fileno()), "wb")
     null = os.open(os.devnull, os.O_RDWR)
     os.dup2(null, 1)
-    tie = os.dup(0)
+    ui_pipe = os.dup(0)
     stream = os.fdopen(0, "rb", closefd=False)
     try:
         spec = read_spec(stream)
     except ProtocolError as error:
-        return _refuse(answer, str(error), usage=True)
+        return _refuse(response_pipe, str(error), usage=True)
     os.dup2(null, 0)
     os.close(null)
-    return run(spec, tie, answer)
+    return run(spec, ui_pipe, response_pipe)

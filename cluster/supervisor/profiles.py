@@ -91,14 +91,14 @@ def policy_of(spec: LabSpec) -> Policy:
     return with_bugs(policy, spec.mistakes)
 
 
-def with_quick_first_election(policy: Policy, place: int) -> Policy:
+def with_quick_first_election(policy: Policy, position: int) -> Policy:
     """Stagger the first election timeouts, so that a new cluster elects a leader quickly.
 
-    `place` is the voter's position in an order that depends on the seed. The first voter campaigns at once, and each
+    `position` is the voter's position in an order that depends on the seed. The first voter campaigns at once, and each
     of the others one heartbeat interval after the previous one.
     """
     raft = policy.raft
-    first_us = MS + raft.heartbeat_us * place
+    first_us = MS + raft.heartbeat_us * position
     return msgspec.structs.replace(policy, raft=msgspec.structs.replace(raft, first_election_us=first_us))
 
 
@@ -106,17 +106,17 @@ def _slowed_for_many_nodes(policy: Policy, nodes: int) -> Policy:
     """Slow down gossip above 20 nodes, and scale the failure detector's timings to match."""
     if nodes <= _MANY_NODES or policy.gossip.interval_us >= _GOSSIP_INTERVAL_MANY_US:
         return policy
-    slower = _GOSSIP_INTERVAL_MANY_US / policy.gossip.interval_us
+    factor = _GOSSIP_INTERVAL_MANY_US / policy.gossip.interval_us
     detect = policy.detect
     return msgspec.structs.replace(
         policy,
         gossip=msgspec.structs.replace(policy.gossip, interval_us=_GOSSIP_INTERVAL_MANY_US),
         detect=msgspec.structs.replace(
             detect,
-            std_floor_us=round(detect.std_floor_us * slower),
-            acceptable_pause_us=round(detect.acceptable_pause_us * slower),
-            first_estimate_us=round(detect.first_estimate_us * slower),
-            timeout_us=round(detect.timeout_us * slower),
+            std_floor_us=round(detect.std_floor_us * factor),
+            acceptable_pause_us=round(detect.acceptable_pause_us * factor),
+            first_estimate_us=round(detect.first_estimate_us * factor),
+            timeout_us=round(detect.timeout_us * factor),
         ),
         # With many processes on few cores, scheduling delays are longer and must not be mistaken for a pause.
         freeze_gap_us=policy.freeze_gap_us * 3,

@@ -1,7 +1,7 @@
 """Runs the `every` and `expect` commands of a live lab.
 
 Invariants:
-- A repetition is a lease: it has an id, is healed and undone like a fault, and is suspended while the lab is frozen.
+- An `every` command is a fault lease: it has an id, can be healed and undone, and is suspended during a freeze.
 - A missed expectation sets the check `expectations` to violated for the rest of the run.
 """
 

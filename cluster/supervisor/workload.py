@@ -62,9 +62,11 @@ class Workload:
             self._checkers.report_acked_counts([], now_us(), "no leader was elected after the heal")
             return
         clients = dict(self._clients.connected)
-        answers = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
+        responses = await asyncio.gather(*(client.count_acked(_COUNT_WITHIN_S) for client in clients.values()))
         counts = {
-            name: answer for name, answer in zip(clients, answers, strict=True) if isinstance(answer, AckedCountResult)
+            name: response
+            for name, response in zip(clients, responses, strict=True)
+            if isinstance(response, AckedCountResult)
         }
         self._checkers.report_acked_counts([*counts.values()], now_us(), self._describe_missing_clients({*counts}))
 

@@ -102,11 +102,11 @@ class _ServerConnection(FramedConnection[Call]):
                 f"cannot call {message.method!r}: unknown method, or {IN_FLIGHT_MAX} calls already in flight"
             )
         self._in_flight += 1
-        answer = self._answer(message)
+        response = self._answer(message)
         try:
-            self._tasks.create_task(answer)
+            self._tasks.create_task(response)
         except RuntimeError as error:
-            answer.close()
+            response.close()
             raise ProtocolError("the server is shutting down") from error  # closes the connection
 
     async def _answer(self, call: Call) -> None:
@@ -143,7 +143,7 @@ class Caller:
 
         Raises:
             Unreached: The connection failed, so the call was not sent.
-            Undecided: The call timed out, or the connection closed before the response arrived.
+            OutcomeUnknown: The call timed out, or the connection closed before the response arrived.
         """
         try:
             async with asyncio.timeout(None if within_ms is None else within_ms / 1_000):
@@ -188,11 +188,11 @@ class _Connection(FramedConnection[Answer]):
         assert len(self._waiting) < IN_FLIGHT_MAX
         self._last_id += 1
         number = self._last_id
-        answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
-        self._waiting[number] = answer
+        response: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+        self._waiting[number] = response
         self._transport.write(CALLS.encode(Call(number, method, args)))
         try:
-            return await answer
+            return await response
         finally:
             del self._waiting[number]  # a late response is discarded
 

@@ -28,7 +28,7 @@ class Failpoints:
 
     Args:
         tell: Writes an event to the process's trace.
-        say: Notifies the runner with `(step, value)` just before an action.
+        say: Notifies the runner just before an action, with the fault's step number and the matched field value.
         act: Raises a signal. Tests replace it.
     """
 
@@ -44,7 +44,7 @@ class Failpoints:
         self._raise_signal = act
 
     def arm(self, order: Arm) -> None:
-        """Arm a failpoint. If it is armed several times, each order counts its hits separately."""
+        """Arm a failpoint. If it is armed several times, each request counts its hits separately."""
         armed = _ArmedFailpoint(order, self._trace, self._notify_runner, self._raise_signal)
         self._armed.setdefault(order.failpoint, []).append(armed)
 
@@ -57,40 +57,41 @@ class Failpoints:
 class _ArmedFailpoint:
     def __init__(
         self,
-        order: Arm,
+        request: Arm,
         trace: Callable[[str], None],
         notify: NotifyRunner,
         raise_signal: Callable[[signal.Signals], None],
     ) -> None:
-        self._order = order
+        self._request = request
         self._trace = trace
         self._notify_runner = notify
         self._raise_signal = raise_signal
         self._hits = 0
-        self._hits_left = dict(order.left)
+        self._hits_left = dict(request.left)
         self._acted = asyncio.Event()
 
     async def hit(self, fields: Mapping[str, Any]) -> None:
+        """Count a hit that matches the request. Then perform the action, wait for a later hit's action, or return."""
         value = ""
-        if self._order.field:
-            value = str(fields.get(self._order.field))
+        if self._request.field:
+            value = str(fields.get(self._request.field))
             if not self._hits_left.get(value):
                 return
             self._hits_left[value] -= 1
         self._hits += 1
-        ahead = self._order.nth - self._hits
-        if ahead > 0 and (self._order.hold is True or ahead <= self._order.hold):
+        hits_until_action = self._request.nth - self._hits
+        if hits_until_action > 0 and (self._request.hold is True or hits_until_action <= self._request.hold):
             await self._wait_for_action()
-        elif self._hits == self._order.nth or self._order.field:
+        elif self._hits == self._request.nth or self._request.field:
             await self._perform_action(value)
 
     async def _perform_action(self, value: str) -> None:
-        self._notify_runner(self._order.step, value)
-        if self._order.action == "delay":
-            await asyncio.sleep(self._order.ms / 1_000)
+        self._notify_runner(self._request.step, value)
+        if self._request.action == "delay":
+            await asyncio.sleep(self._request.ms / 1_000)
         else:
             # The signal goes to the current thread, so the kernel stops it before it executes another instruction.
-            self._raise_signal(_SIGNALS[self._order.action])
+            self._raise_signal(_SIGNALS[self._request.action])
         self._acted.set()
 
     async def _wait_for_action(self) -> None:

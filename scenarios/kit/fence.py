@@ -21,5 +21,5 @@ def admit(db: sqlite3.Connection, resource: str, token: int) -> int | None:
     db.execute("INSERT OR IGNORE INTO fence VALUES (?, 0)", (resource,))
     if db.execute("UPDATE fence SET last = ? WHERE resource = ? AND last <= ?", (token, resource, token)).rowcount:
         return None
-    seen: int = db.execute("SELECT last FROM fence WHERE resource = ?", (resource,)).fetchone()[0]
-    return seen
+    highest_token: int = db.execute("SELECT last FROM fence WHERE resource = ?", (resource,)).fetchone()[0]
+    return highest_token

@@ -32,7 +32,7 @@ async def run(process: Process, limiter: Callable[[], Limiter], clock: Clock | N
     """Serve the gateway's RPC method `send` until the run ends.
 
     Args:
-        limiter: Returns the current limiter. It is called per pipeline, because a hot setting may change it.
+        limiter: Returns the current limiter. It is called per pipeline, because a setting may change it at run time.
         clock: Maps a call's arguments to the time in milliseconds for the limiter. Defaults to this process's wall
             clock.
     """
@@ -51,7 +51,7 @@ class Gateway:
         self._clock = clock
         self._service = service
         # One semaphore per user, kept only while a pipeline holds or awaits it.
-        self._deciding = WeakValueDictionary[str, asyncio.Semaphore]()
+        self._user_slots = WeakValueDictionary[str, asyncio.Semaphore]()
 
     async def send(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Handle a pipeline: `args` has `user` and `requests`, a list of request IDs.
@@ -60,15 +60,15 @@ class Gateway:
         status is `BAD_GATEWAY` if the service did not respond, and `OK` otherwise.
         """
         user = args["user"]
-        slots = self._deciding.setdefault(user, asyncio.Semaphore(PIPELINES_PER_USER_MAX))
+        slots = self._user_slots.setdefault(user, asyncio.Semaphore(PIPELINES_PER_USER_MAX))
         async with slots:
             limiter = self._limiter()
-            passed = [request for request in args["requests"] if await limiter.admit(user, self._clock(args))]
-        refused = {"refused": len(args["requests"]) - len(passed)}
-        if not passed:
-            return OK, refused
+            admitted = [request for request in args["requests"] if await limiter.admit(user, self._clock(args))]
+        rejected = {"refused": len(args["requests"]) - len(admitted)}
+        if not admitted:
+            return OK, rejected
         try:
-            answer = await self._service.call("serve", user=user, gateway=self._name, requests=passed)
+            response = await self._service.call("serve", user=user, gateway=self._name, requests=admitted)
         except (Unreached, OutcomeUnknown):
-            return BAD_GATEWAY, refused
-        return OK, {**refused, **answer.body}
+            return BAD_GATEWAY, rejected
+        return OK, {**rejected, **response.body}

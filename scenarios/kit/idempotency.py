@@ -79,17 +79,17 @@ class MemoryStore:
     """An in-memory `Store` for up to `KEYS_MAX` keys. Its results are lost when the process exits."""
 
     def __init__(self) -> None:
-        self._kept: dict[str, StoredResult] = {}
+        self._results: dict[str, StoredResult] = {}
 
     async def find(self, key: str) -> StoredResult | None:
-        return self._kept.get(key)
+        return self._results.get(key)
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        assert len(self._kept) < KEYS_MAX
-        self._kept[key] = kept
+        assert len(self._results) < KEYS_MAX
+        self._results[key] = kept
 
     async def forget(self, key: str) -> None:
-        self._kept.pop(key, None)
+        self._results.pop(key, None)
 
 
 class SqlStore:
@@ -158,7 +158,7 @@ class IdempotencyGuard:
         `effect` receives a callback, which it must call with its `(status, body)` inside its transaction. If the
         callback raises `KeyAlreadyUsed`, the effect must roll back and propagate it. Only `OK` results are stored.
 
-        Return `(how, (status, body))`, where `how` is "done", "replayed" (the body gains `replayed: True`), "busy"
+        Return `(outcome, (status, body))`. The outcome is "done", "replayed" (the body gains `replayed: True`), "busy"
         (409) or "mismatch" (422).
         """
         if self._locks:
@@ -174,27 +174,27 @@ class IdempotencyGuard:
         self, key: str, request: dict[str, Any], effect: Callable[[StoreResultCallback], Awaitable[StatusAndBody]]
     ) -> tuple[ServeOutcome, StatusAndBody]:
         request_fingerprint = fingerprint(request)
-        kept = await self._store.find(key)
-        if kept is not None:
-            if now_ns() - kept.at_ns < self._ttl_ns:
-                return self._replay_or_mismatch(kept, request_fingerprint)
+        stored = await self._store.find(key)
+        if stored is not None:
+            if now_ns() - stored.at_ns < self._ttl_ns:
+                return self._replay_or_mismatch(stored, request_fingerprint)
             await self._store.forget(key)
 
-        def keep_within(answered: StatusAndBody) -> None:
-            if self._store_in_transaction is not None and answered[0] == OK:
-                self._store_in_transaction(key, StoredResult(request_fingerprint, *answered, now_ns()))
+        def store_result(response: StatusAndBody) -> None:
+            if self._store_in_transaction is not None and response[0] == OK:
+                self._store_in_transaction(key, StoredResult(request_fingerprint, *response, now_ns()))
 
         try:
-            answered = await effect(keep_within)
-            if self._store_in_transaction is None and answered[0] == OK:
-                await self._store.keep(key, StoredResult(request_fingerprint, *answered, now_ns()))
+            response = await effect(store_result)
+            if self._store_in_transaction is None and response[0] == OK:
+                await self._store.keep(key, StoredResult(request_fingerprint, *response, now_ns()))
         except KeyAlreadyUsed:
             first = await self._store.find(key)
             assert first is not None, key
             return self._replay_or_mismatch(first, request_fingerprint)
-        return "done", answered
+        return "done", response
 
-    def _replay_or_mismatch(self, kept: StoredResult, request_fingerprint: str) -> tuple[ServeOutcome, StatusAndBody]:
-        if self._compares() and kept.fingerprint != request_fingerprint:
+    def _replay_or_mismatch(self, stored: StoredResult, request_fingerprint: str) -> tuple[ServeOutcome, StatusAndBody]:
+        if self._compares() and stored.fingerprint != request_fingerprint:
             return "mismatch", (MISMATCH, {"why": "this idempotency key was already used for a different request"})
-        return "replayed", (kept.status, {**kept.body, "replayed": True})
+        return "replayed", (stored.status, {**stored.body, "replayed": True})

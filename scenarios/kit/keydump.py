@@ -22,16 +22,16 @@ return kind
 
 
 async def main(process: Process) -> None:
-    port = RedisClient(process.backends["redis"][0])
-    await port.ping()
+    client = RedisClient(process.backends["redis"][0])
+    await client.ping()
     ledger = Ledger.open(process.ledger_path, process.tasks)
     await process.go()
-    keys = await port.keys(process.key_prefix)
+    keys = await client.keys(process.key_prefix)
     for key in keys:
-        left_ms = await port.left_ms(key)
+        left_ms = await client.left_ms(key)
         await ledger.append(
-            "key", key=key.removeprefix(process.key_prefix), value=await port.script(_VALUE, (key,)), left_ms=left_ms
+            "key", key=key.removeprefix(process.key_prefix), value=await client.script(_VALUE, (key,)), left_ms=left_ms
         )
     await ledger.append("dumped", keys=len(keys))
-    await port.remove(keys)
-    await port.close()
+    await client.remove(keys)
+    await client.close()

@@ -73,8 +73,8 @@ def _recover_tail(path: Path) -> tuple[str, int]:
     if not path.exists():
         return GENESIS, 0
     content = path.read_bytes()
-    whole = content[: content.rfind(b"\n") + 1]
-    if len(whole) < len(content):
-        os.truncate(path, len(whole))
-    lines = whole.splitlines()
+    complete_lines = content[: content.rfind(b"\n") + 1]
+    if len(complete_lines) < len(content):
+        os.truncate(path, len(complete_lines))
+    lines = complete_lines.splitlines()
     return (digest(lines[-1]) if lines else GENESIS), len(lines)

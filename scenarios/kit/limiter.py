@@ -48,7 +48,7 @@ class FixedWindows:
         window = self._windows.get(user)
         if window is None or now_ms >= window.until_ms:
             if len(self._windows) >= USERS_MAX:
-                self._windows = {name: one for name, one in self._windows.items() if now_ms < one.until_ms}
+                self._windows = {name: active for name, active in self._windows.items() if now_ms < active.until_ms}
             window = self._windows[user] = _Window(now_ms + self._limit.period_ms)
         if window.count >= self._limit.requests:
             return False
@@ -69,10 +69,10 @@ class SlidingWindows:
             self._admission_times = {
                 name: times for name, times in self._admission_times.items() if times and times[-1] > since_ms
             }
-        passed = self._admission_times.setdefault(user, deque())
-        while passed and passed[0] <= since_ms:
-            passed.popleft()
-        if len(passed) >= self._limit.requests:
+        admission_times = self._admission_times.setdefault(user, deque())
+        while admission_times and admission_times[0] <= since_ms:
+            admission_times.popleft()
+        if len(admission_times) >= self._limit.requests:
             return False
-        passed.append(now_ms)
+        admission_times.append(now_ms)
         return True

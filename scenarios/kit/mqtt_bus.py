@@ -21,10 +21,10 @@ class MqttBus:
         self._prefix = prefix
         self._client_id = f"{prefix}{name}"
         self._qos = qos
-        self._port = MqttClient(url, self._client_id, persistent=qos > 0, acks_itself=acks_itself)
+        self._client = MqttClient(url, self._client_id, persistent=qos > 0, acks_itself=acks_itself)
 
     async def __aenter__(self) -> Self:
-        await self._port.__aenter__()
+        await self._client.__aenter__()
         return self
 
     async def __aexit__(self, *failure: Any) -> None:
@@ -34,20 +34,20 @@ class MqttBus:
         """
         with suppress(EnvironmentFailed, TimeoutError):
             async with asyncio.timeout(DISCONNECT_TIMEOUT_S):
-                await self._port.__aexit__(*failure)
+                await self._client.__aexit__(*failure)
                 if self._qos:
                     async with MqttClient(self._url, self._client_id):
                         pass
 
     async def publish(self, topic: str, body: dict[str, Any]) -> None:
-        await self._port.publish(self._prefix + topic, encode(body), self._qos)
+        await self._client.publish(self._prefix + topic, encode(body), self._qos)
 
     async def subscribe(self, topic: str) -> None:
-        await self._port.subscribe(self._prefix + topic, self._qos)
+        await self._client.subscribe(self._prefix + topic, self._qos)
 
     async def next(self) -> Delivery:
-        arrived = await self._port.next()
-        return Delivery(arrived.topic.removeprefix(self._prefix), decode(arrived.payload), str(arrived.number), arrived)
+        message = await self._client.next()
+        return Delivery(message.topic.removeprefix(self._prefix), decode(message.payload), str(message.number), message)
 
     async def ack(self, delivery: Delivery) -> None:
-        self._port.ack(delivery.handle)
+        self._client.ack(delivery.handle)

@@ -78,11 +78,13 @@ async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> Idempo
 class Payd:
     """The payment service's RPC handlers. Each takes the call's arguments and returns `(status, body)`."""
 
-    def __init__(self, db: sqlite3.Connection, ledger: Ledger, process: Process, once: IdempotencyGuard | None) -> None:
+    def __init__(
+        self, db: sqlite3.Connection, ledger: Ledger, process: Process, guard: IdempotencyGuard | None
+    ) -> None:
         self._db = db
         self._ledger = ledger
         self._process = process
-        self._idempotency_guard = once
+        self._idempotency_guard = guard
 
     async def status(self, args: dict[str, Any]) -> StatusAndBody:
         """Report whether `args["order"]` has been charged, as the body `{"charged": bool}`."""
@@ -103,43 +105,49 @@ class Payd:
         return await self._serve_request("refunded", args)
 
     async def _serve_request(self, kind: str, args: dict[str, Any]) -> StatusAndBody:
+        """Execute a charge or refund, through the idempotency guard if keys are enabled and the request has one."""
         key = args.get("key")
         if self._idempotency_guard is None or not key or self._process.toggle(self._process.args["remembers"]) == "off":
-            return await self._execute_effect(kind, args, lambda _answered: None)
+            return await self._execute_effect(kind, args, lambda _response: None)
         request = {"kind": kind, **{name: value for name, value in args.items() if name not in REQUEST_METADATA}}
         effect = partial(self._execute_effect, kind, args)
-        how, answered = await self._idempotency_guard.serve(key, request, effect)
-        if how != "done":
-            await self._ledger.append(how, **args, receipt=answered[1].get("receipt", ""))
-        return answered
+        outcome, response = await self._idempotency_guard.serve(key, request, effect)
+        if outcome != "done":
+            await self._ledger.append(outcome, **args, receipt=response[1].get("receipt", ""))
+        return response
 
-    async def _execute_effect(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> StatusAndBody:
+    async def _execute_effect(
+        self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
+    ) -> StatusAndBody:
+        """Commit a charge or refund and append it to the ledger, or reject it if its fencing token is stale."""
         await self._process.failpoint("payd.in_flight", **args)
-        row, seen = self.transact(kind, args, keep)
-        if seen is not None:
-            await self._ledger.append("rejected", **args, seen=seen)
-            return STALE, {"seen": seen}
+        row, newer_token = self.transact(kind, args, store_result)
+        if newer_token is not None:
+            await self._ledger.append("rejected", **args, seen=newer_token)
+            return STALE, {"seen": newer_token}
         await self._ledger.append(kind, **args, row=row)
         await self._process.failpoint("payd.committed", **args)
         return OK, {"receipt": _receipt(kind, row)}
 
-    def transact(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> tuple[int, int | None]:
+    def transact(self, kind: str, args: dict[str, Any], store_result: StoreResultCallback) -> tuple[int, int | None]:
         """Check the fencing token and record the effect in one transaction.
 
         Return `(row ID, None)` on success, or `(0, newer token)` if the token is stale.
         """
         with transaction(self._db):
-            return self._insert_entry(kind, args, keep)
+            return self._insert_entry(kind, args, store_result)
 
-    def _insert_entry(self, kind: str, args: dict[str, Any], keep: StoreResultCallback) -> tuple[int, int | None]:
-        seen = None
+    def _insert_entry(
+        self, kind: str, args: dict[str, Any], store_result: StoreResultCallback
+    ) -> tuple[int, int | None]:
+        newer_token = None
         if self._process.toggle("fencing", "off") == "on":
-            seen = fence.admit(self._db, args["order"], args["token"])
+            newer_token = fence.admit(self._db, args["order"], args["token"])
         row = 0
-        if seen is None:
+        if newer_token is None:
             row = ledger_outbox.insert_entry(self._db, kind, args, args.get("order")).row
-            keep((OK, {"receipt": _receipt(kind, row)}))
-        return row, seen
+            store_result((OK, {"receipt": _receipt(kind, row)}))
+        return row, newer_token
 
 
 def _receipt(kind: str, row: int) -> str:

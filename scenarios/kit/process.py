@@ -106,6 +106,8 @@ class Process:
         tasks: The task group for background tasks. An exception in any of them crashes the process.
         backends: Server URLs by backend name.
         key_prefix: The prefix for all keys and topics, which separates runs that share a server.
+        obey_route: The handler for new proxy rules from the runner.
+        obey_keyboard: The handler for text from the `type` command.
         work: The run's working directory, for databases and sockets.
     """
 
@@ -117,7 +119,7 @@ class Process:
         self.backends = start.backends
         self.key_prefix = start.key_prefix
         self.work = Path(start.work)
-        self._toggles = dict(start.toggles)
+        self._settings = dict(start.toggles)
         self._skew_us = 0
         self._records = Path(start.records)
         self._connection = connection
@@ -139,11 +141,11 @@ class Process:
 
         If the incident has no such setting, return `otherwise`, or raise `KeyError` if that is None.
         """
-        return self._toggles[name] if otherwise is None else self._toggles.get(name, otherwise)
+        return self._settings[name] if otherwise is None else self._settings.get(name, otherwise)
 
     def turn(self, toggle: str, value: str) -> None:
-        """Apply a change to a hot setting, and trace when this process received it."""
-        self._toggles[toggle] = value
+        """Change a setting while the process runs, and trace when this process received it."""
+        self._settings[toggle] = value
         self.trace("toggle.set", toggle=toggle, value=value)
 
     def wall_us(self) -> int:

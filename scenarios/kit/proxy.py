@@ -99,7 +99,7 @@ class Proxy:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
         resets_before = {connection: self._resets(connection.caller) for connection in self._connections}
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
-        self.answer_faults.set_faults(answer for rule in route.rules for answer in rule.answers)
+        self.answer_faults.set_faults(fault for rule in route.rules for fault in rule.answers)
         for connection, resets in resets_before.items():
             if self._resets(connection.caller) > resets:
                 connection.reset()
@@ -109,11 +109,11 @@ class Proxy:
 
     def _rules_both_ways(self, caller: str) -> tuple[LinkRule, LinkRule]:
         """Return the rules for the forward and return directions of the caller's link."""
-        called = self.process.args["dst"]
-        there, back = (
-            self._rules.get(pair) or LinkRule(LinkFault(*pair)) for pair in ((caller, called), (called, caller))
+        callee = self.process.args["dst"]
+        forward, backward = (
+            self._rules.get(pair) or LinkRule(LinkFault(*pair)) for pair in ((caller, callee), (callee, caller))
         )
-        return there, back
+        return forward, backward
 
     def _resets(self, caller: str) -> int:
         return sum(rule.resets for rule in self._rules_both_ways(caller))
@@ -127,13 +127,15 @@ class Proxy:
 
     def faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
         """Return the forward and return faults of the caller's link, combined with the healthy link's latency."""
-        there, back = (compose_links(self._healthy(rule.fault), rule.fault) for rule in self._rules_both_ways(caller))
-        return there, back
+        forward, backward = (
+            compose_links(self._healthy(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
+        )
+        return forward, backward
 
-    def _healthy(self, way: LinkFault) -> LinkFault:
+    def _healthy(self, direction: LinkFault) -> LinkFault:
         args = self.process.args
         delay_us, jitter_us = (round(args[name] * 1_000) for name in ("delay_ms", "jitter_ms"))
-        return LinkFault(way.source, way.target, delay_us=delay_us, jitter_us=jitter_us)
+        return LinkFault(direction.source, direction.target, delay_us=delay_us, jitter_us=jitter_us)
 
     def opened(self, connection: _Connection) -> None:
         self._connections.add(connection)
@@ -178,10 +180,10 @@ class _Connection:
     def __init__(self, proxy: Proxy, caller: str) -> None:
         self.proxy = proxy
         self.caller = caller
-        there, back = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
+        forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
         self._open_calls = InFlightCalls(proxy.answer_faults)
-        self.near = _ConnectionEnd(self, sends=there, gets=back)
-        self.far = _ConnectionEnd(self, sends=back, gets=there)
+        self.near = _ConnectionEnd(self, sends=forward, gets=backward)
+        self.far = _ConnectionEnd(self, sends=backward, gets=forward)
         self._dialling = False
 
     def connected(self, end: _ConnectionEnd) -> None:
@@ -194,11 +196,11 @@ class _Connection:
 
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and dial the target once the link allows it."""
-        there, back = self.proxy.faults(self.caller)
-        self.near.sends.set_fault(there)
-        self.far.sends.set_fault(back)
+        forward, backward = self.proxy.faults(self.caller)
+        self.near.sends.set_fault(forward)
+        self.far.sends.set_fault(backward)
         # A connection handshake needs both directions.
-        if not (there.cut or back.cut or self._dialling):
+        if not (forward.cut or backward.cut or self._dialling):
             self._dialling = True
             self.proxy.process.tasks.create_task(self._dial())
         self.pump()
@@ -217,19 +219,20 @@ class _Connection:
             self.reset()
 
     def inspect_frame(self, end: _ConnectionEnd, body: bytes) -> tuple[float, bool]:
-        """Return `(hold_ms, forward)` for an RPC frame. Raise `ProtocolError` if it is malformed."""
+        """Return how long to delay an RPC frame in milliseconds, and whether to forward it at all.
+
+        Raise `ProtocolError` if the frame is malformed.
+        """
         if end is self.near:
             self._open_calls.track(CALLS.decode_body(body))
             return 0.0, True
-        caught = self._open_calls.pop_claim(ANSWERS.decode_body(body))
-        if caught is None:
+        claim = self._open_calls.pop_claim(ANSWERS.decode_body(body))
+        if claim is None:
             return 0.0, True
         process = self.proxy.process
-        process.trace(
-            "proxy.held" if caught.fault.hold_ms else "proxy.ate", field=caught.fault.field, value=caught.value
-        )
-        process.say(CaughtWord(process.name, caught.fault.step, caught.value))
-        return caught.fault.hold_ms or 0.0, caught.fault.hold_ms is not None
+        process.trace("proxy.held" if claim.fault.hold_ms else "proxy.ate", field=claim.fault.field, value=claim.value)
+        process.say(CaughtWord(process.name, claim.fault.step, claim.value))
+        return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def reject_malformed(self) -> None:
         self.proxy.process.trace("proxy.garbage")
@@ -253,7 +256,7 @@ class _ConnectionEnd(asyncio.Protocol):
 
     def __init__(self, connection: _Connection, sends: DelayQueue, gets: DelayQueue) -> None:
         self.sends = sends
-        self._gets = gets
+        self._incoming = gets
         self._connection = connection
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
@@ -283,11 +286,11 @@ class _ConnectionEnd(asyncio.Protocol):
         self._connection.pump()
 
     def _forward_frame(self, body: bytes) -> None:
-        hold_ms, passes = self._connection.inspect_frame(self, body)
+        hold_ms, should_forward = self._connection.inspect_frame(self, body)
         frame = len(body).to_bytes(HEADER_BYTES, "big") + body
         if hold_ms:
             asyncio.get_running_loop().call_later(hold_ms / 1_000, self._send_held_frame, frame)
-        elif passes:
+        elif should_forward:
             self.sends.put(frame, now_us())
 
     def _send_held_frame(self, frame: bytes) -> None:
@@ -301,11 +304,11 @@ class _ConnectionEnd(asyncio.Protocol):
             self._timer = None
         if self._transport is None or not self.open or self._is_write_paused:
             return
-        for piece in self._gets.take(now_us()):
-            self._transport.write(piece)
-        if self._gets.finished:
+        for chunk in self._incoming.take(now_us()):
+            self._transport.write(chunk)
+        if self._incoming.finished:
             self._transport.close()
-        elif (due_us := self._gets.next_due_us) is not None:
+        elif (due_us := self._incoming.next_due_us) is not None:
             self._timer = asyncio.get_running_loop().call_later(max(0, due_us - now_us()) / 1e6, self._connection.pump)
 
     def resume_reading_if_room(self) -> None:

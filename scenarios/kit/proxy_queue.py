@@ -36,11 +36,11 @@ class DelayQueue:
         self.cut = fault.cut
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
 
-    def put(self, piece: bytes, now_us: Micros) -> None:
-        for delay_us in decide(self._fault, len(piece), self._rng).delays_us:
+    def put(self, chunk: bytes, now_us: Micros) -> None:
+        for delay_us in decide(self._fault, len(chunk), self._rng).delays_us:
             self._last_due_us = max(self._last_due_us, now_us + delay_us)
-            self._waiting.append((self._last_due_us, piece))
-            self._waiting_bytes += len(piece)
+            self._waiting.append((self._last_due_us, chunk))
+            self._waiting_bytes += len(chunk)
 
     def end(self) -> None:
         """Mark the end of the stream. The receiver sees it after all queued chunks."""

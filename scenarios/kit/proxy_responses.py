@@ -2,8 +2,8 @@
 
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.
-- A matching request uses up one of the fault's hits, in arrival order. The hit is reported only when the response
-  arrives, so a request that gets no response uses a hit without reporting it.
+- A fault affects a limited number of requests (`hits`), which it claims in arrival order. A hit is reported only when
+  the response arrives, so a request that gets no response uses a hit without reporting it.
 - Each connection tracks at most `IN_FLIGHT_MAX` requests, the limit that servers enforce.
 """
 
@@ -40,33 +40,33 @@ class ResponseFaults:
         """Use one hit of the first fault that matches `call` and has hits left. Return None if there is none."""
         for fault in self._faults:
             value = str(call.args.get(fault.field)) if fault.field else ""
-            wanted = value in fault.values and fault.method in ("", call.method)
-            if wanted and self._used[fault.step, value] < fault.hits:
+            matches = value in fault.values and fault.method in ("", call.method)
+            if matches and self._used[fault.step, value] < fault.hits:
                 self._used[fault.step, value] += 1
                 return ClaimedResponse(fault, value)
         return None
 
-    def is_active(self, caught: ClaimedResponse) -> bool:
+    def is_active(self, claim: ClaimedResponse) -> bool:
         """Return whether the fault that claimed a response is still active."""
-        return caught.fault in self._faults
+        return claim.fault in self._faults
 
 
 class InFlightCalls:
     """The in-flight requests on one connection whose responses a fault has claimed."""
 
-    def __init__(self, answer_faults: ResponseFaults) -> None:
-        self._answer_faults = answer_faults
-        self._claimed_answers: dict[int, ClaimedResponse] = {}
+    def __init__(self, response_faults: ResponseFaults) -> None:
+        self._response_faults = response_faults
+        self._claims: dict[int, ClaimedResponse] = {}
 
     def track(self, call: Call) -> None:
         """Track a forwarded request if a fault claims it. Raise `ProtocolError` beyond `IN_FLIGHT_MAX` claims."""
-        caught = self._answer_faults.claim(call)
-        if caught is not None:
-            if len(self._claimed_answers) == IN_FLIGHT_MAX:
+        claim = self._response_faults.claim(call)
+        if claim is not None:
+            if len(self._claims) == IN_FLIGHT_MAX:
                 raise ProtocolError(f"too many calls in flight (limit {IN_FLIGHT_MAX})")
-            self._claimed_answers[call.id] = caught
+            self._claims[call.id] = claim
 
-    def pop_claim(self, answer: Answer) -> ClaimedResponse | None:
+    def pop_claim(self, response: Answer) -> ClaimedResponse | None:
         """Remove and return the active claim on a response, or None if it should be forwarded normally."""
-        caught = self._claimed_answers.pop(answer.id, None)
-        return caught if caught is not None and self._answer_faults.is_active(caught) else None
+        claim = self._claims.pop(response.id, None)
+        return claim if claim is not None and self._response_faults.is_active(claim) else None

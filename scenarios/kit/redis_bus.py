@@ -12,14 +12,14 @@ from scenarios.kit.delivery import Delivery, decode, encode
 class _RedisBus:
     def __init__(self, url: str, prefix: str) -> None:
         self._prefix = prefix
-        self._port = StreamClient(url)
+        self._client = StreamClient(url)
 
     async def __aenter__(self) -> Self:
-        await self._port.ping()
+        await self._client.ping()
         return self
 
     async def __aexit__(self, *_failure: object) -> None:
-        await self._port.close()
+        await self._client.close()
 
 
 class StreamBus(_RedisBus):
@@ -33,17 +33,17 @@ class StreamBus(_RedisBus):
         self._waiting: deque[Entry] = deque()
 
     async def publish(self, topic: str, body: dict[str, Any]) -> None:
-        await self._port.append(self._prefix + topic, encode(body))
+        await self._client.append(self._prefix + topic, encode(body))
 
     async def subscribe(self, topic: str) -> None:
         stream = self._prefix + topic
-        await self._port.join(stream, self._name)
-        self._waiting += await self._port.claim(stream, self._name, self._name)
+        await self._client.join(stream, self._name)
+        self._waiting += await self._client.claim(stream, self._name, self._name)
         self._streams += (stream,)
 
     async def next(self) -> Delivery:
         while not self._waiting:
-            self._waiting += await self._port.read(
+            self._waiting += await self._client.read(
                 self._streams, self._name, self._name, acknowledged=self._acks_itself
             )
         entry = self._waiting.popleft()
@@ -53,7 +53,7 @@ class StreamBus(_RedisBus):
     async def ack(self, delivery: Delivery) -> None:
         if not self._acks_itself:
             stream, number, _ = delivery.handle
-            await self._port.acknowledge(stream, self._name, number)
+            await self._client.acknowledge(stream, self._name, number)
 
 
 class PubSubBus(_RedisBus):
@@ -64,13 +64,13 @@ class PubSubBus(_RedisBus):
         self._received_count = 0
 
     async def publish(self, topic: str, body: dict[str, Any]) -> None:
-        await self._port.publish(self._prefix + topic, encode(body))
+        await self._client.publish(self._prefix + topic, encode(body))
 
     async def subscribe(self, topic: str) -> None:
-        await self._port.subscribe(self._prefix + topic)
+        await self._client.subscribe(self._prefix + topic)
 
     async def next(self) -> Delivery:
-        channel, body = await self._port.receive()
+        channel, body = await self._client.receive()
         self._received_count += 1
         return Delivery(channel.removeprefix(self._prefix), decode(body), str(self._received_count), None)
 

@@ -7,7 +7,7 @@ import msgspec
 from cluster.backends.redis.client import RedisClient
 from scenarios.kit.idempotency import StoredResult
 
-_KEEP = "return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2])"
+_SET_WITH_TTL = "return redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2])"
 _decode = msgspec.json.Decoder(StoredResult).decode
 _encode = msgspec.json.Encoder().encode
 
@@ -16,23 +16,23 @@ class RedisStore:
     """An `idempotency.Store` whose results expire after `ttl_ms`. `prefix` separates runs that share a server."""
 
     def __init__(self, port: RedisClient, prefix: str, ttl_ms: float) -> None:
-        self._port = port
+        self._client = port
         self._prefix = prefix
         self._ttl_ms = round(ttl_ms)
 
     @classmethod
     async def open(cls, url: str, prefix: str, ttl_ms: float) -> RedisStore:
         """Connect to the server at `url`. Raise `EnvironmentFailed` if it is unreachable."""
-        port = RedisClient(url)
-        await port.ping()
-        return cls(port, prefix, ttl_ms)
+        client = RedisClient(url)
+        await client.ping()
+        return cls(client, prefix, ttl_ms)
 
     async def find(self, key: str) -> StoredResult | None:
-        text = await self._port.get(f"{self._prefix}idem:{key}")
+        text = await self._client.get(f"{self._prefix}idem:{key}")
         return None if text is None else _decode(text)
 
     async def keep(self, key: str, kept: StoredResult) -> None:
-        await self._port.script(_KEEP, (f"{self._prefix}idem:{key}",), _encode(kept).decode(), self._ttl_ms)
+        await self._client.script(_SET_WITH_TTL, (f"{self._prefix}idem:{key}",), _encode(kept).decode(), self._ttl_ms)
 
     async def forget(self, key: str) -> None:
         """Do nothing: Redis expires the key itself."""

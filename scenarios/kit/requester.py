@@ -47,8 +47,8 @@ class Requester:
         self._process = process
         self._server = server
         self._method: str = args["method"]
-        self._sends: dict[str, str] = args["sends"]
-        self._rule = RULES[args["key"]]
+        self._request_fields: dict[str, str] = args["sends"]
+        self._key_rule = RULES[args["key"]]
         self._timeout_ms: float = args["timeout_ms"]
         self._backoff_s: float = args["backoff_ms"] / 1_000
         self._retries = _RETRIES[args["retries"]] if args["retries"] in _RETRIES else int(args["retries"])
@@ -70,33 +70,33 @@ class Requester:
 
     async def _settle_intent(self, intent: dict[str, Any]) -> str:
         """Submit one intent with retries. Return "ok", "refused", or "unknown" if the retries run out."""
-        key = self._rule(intent)
-        unanswered = 0
+        key = self._key_rule(intent)
+        unknown_outcomes = 0
         for _ in range(ATTEMPTS_MAX):
-            answer = await self._attempt(intent, key())
-            if isinstance(answer, Answer) and answer.status != CONFLICT:
-                return "ok" if answer.status == OK else "refused"
-            unanswered += isinstance(answer, OutcomeUnknown)
+            response = await self._attempt(intent, key())
+            if isinstance(response, Answer) and response.status != CONFLICT:
+                return "ok" if response.status == OK else "refused"
+            unknown_outcomes += isinstance(response, OutcomeUnknown)
             # Back off even before moving to the next intent: a server that just disconnected may be exiting.
-            await asyncio.sleep(self._backoff_delay_s(answer, unanswered))
-            if unanswered > self._retries:
+            await asyncio.sleep(self._backoff_delay_s(response, unknown_outcomes))
+            if unknown_outcomes > self._retries:
                 return "unknown"
         return "unknown"
 
-    def _backoff_delay_s(self, answer: Answer | Exception, unanswered: int) -> float:
-        if isinstance(answer, Answer):
-            return float(answer.body["retry_after_ms"]) / 1_000
-        doublings: int = min(max(0, unanswered - 1), BACKOFF_DOUBLINGS)
+    def _backoff_delay_s(self, response: Answer | Exception, unknown_outcomes: int) -> float:
+        if isinstance(response, Answer):
+            return float(response.body["retry_after_ms"]) / 1_000
+        doublings: int = min(max(0, unknown_outcomes - 1), BACKOFF_DOUBLINGS)
         return self._backoff_s * (1 << doublings) * self._process.rng.uniform(0.9, 1.1)
 
     async def _attempt(self, intent: dict[str, Any], key: str | None) -> Answer | OutcomeUnknown | Unreached:
         history = self._process.history
         f = self._method
-        request = {field: intent[name] for field, name in self._sends.items()}
+        request = {field: intent[name] for field, name in self._request_fields.items()}
         value = {"intent": intent["id"], "key": key, **request}
         index = history.invoke(f, value)
         try:
-            answer = await self._server.call(
+            response = await self._server.call(
                 f, within_ms=self._timeout_ms, caller=self._process.name, request=index, key=key, **request
             )
         except OutcomeUnknown as error:
@@ -105,6 +105,6 @@ class Requester:
         except Unreached as error:
             history.fail(index, f, {**value, "error": str(error)})
             return error
-        record = history.ok if answer.status == OK else history.fail
-        record(index, f, {**value, "status": answer.status, **answer.body})
-        return answer
+        record = history.ok if response.status == OK else history.fail
+        record(index, f, {**value, "status": response.status, **response.body})
+        return response

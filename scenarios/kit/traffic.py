@@ -29,12 +29,12 @@ class Traffic:
         history = self._process.history
         index = history.invoke("send", {**value, "requests": requests})
         try:
-            answer = await self._send_until_reached(gateway, user, requests)
+            response = await self._send_until_reached(gateway, user, requests)
         except OutcomeUnknown as error:
             history.info(index, "send", str(error))
             return
-        if answer.status == OK:
-            history.ok(index, "send", {**value, **answer.body})
+        if response.status == OK:
+            history.ok(index, "send", {**value, **response.body})
         else:
             history.info(index, "send", "no response from the upstream service")
 

@@ -1,5 +1,5 @@
 """The etcd-style key-value backend.
 
-`port` defines the client interface. The built-in Raft group (`embedded`, `raft_client`) and real etcd (`local`,
+`interface` defines the client API. The built-in Raft group (`embedded`, `raft_client`) and real etcd (`local`,
 `etcd_client`) implement it.
 """

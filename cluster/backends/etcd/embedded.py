@@ -51,6 +51,7 @@ from cluster.telemetry.events import (
 from cluster.telemetry.roster import build_roster
 from cluster.workload.run_clock import to_run_time_us
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES = ("aetcd",)  # for an external etcd; not preloaded, because grpc must not be imported before a fork
 PRELOADS = ("cluster.node.process", "cluster.backends.etcd.raft_client")
 URLS = ETCD

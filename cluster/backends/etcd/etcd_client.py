@@ -86,7 +86,7 @@ class EtcdKv:
         `CONNECT_TIMEOUT_S`).
         """
         urls = tuple(urls)
-        where = ", ".join(address.endpoint for url in urls for address in parse_urls(ETCD, url))
+        endpoints = ", ".join(address.endpoint for url in urls for address in parse_urls(ETCD, url))
         kv = await cls.from_urls(urls, timeout_ms)
         failures: list[rpc.AioRpcError] = []
         try:
@@ -95,7 +95,7 @@ class EtcdKv:
         except TimeoutError:
             await kv.close()
             why = f": {_connect_failure(failures[-1]) or _details(failures[-1])}" if failures else ""
-            raise EnvironmentFailed(f"cannot reach etcd at {where}{why}") from None
+            raise EnvironmentFailed(f"cannot reach etcd at {endpoints}{why}") from None
         except Refused as refused:
             await kv.close()
             why = (
@@ -103,7 +103,7 @@ class EtcdKv:
                 if _NO_USER_ERROR in str(refused)
                 else str(refused)
             )
-            raise EnvironmentFailed(f"etcd at {where} rejected the request: {why}") from None
+            raise EnvironmentFailed(f"etcd at {endpoints} rejected the request: {why}") from None
         return kv
 
     async def _wait_until_serving(self, failures: list[rpc.AioRpcError]) -> None:
@@ -137,8 +137,8 @@ class EtcdKv:
     # ---- writes -------------------------------------------------------------------------------------------------
 
     async def put(self, key: str, value: str, lease: int = 0) -> int:
-        done = await self._write("kv", "Put", rpc.PutRequest(key=key.encode(), value=value.encode(), lease=lease))
-        return cast(int, done.header.revision)
+        response = await self._write("kv", "Put", rpc.PutRequest(key=key.encode(), value=value.encode(), lease=lease))
+        return cast(int, response.header.revision)
 
     async def delete(self, key: str) -> bool:
         return bool((await self._write("kv", "DeleteRange", rpc.DeleteRangeRequest(key=key.encode()))).deleted)
@@ -151,8 +151,8 @@ class EtcdKv:
             success=[_step_request(step) for step in then],
             failure=[_step_request(step) for step in otherwise],
         )
-        answer = await self._write("kv", "Txn", request)
-        return TxnResult(answer.succeeded, tuple(map(_step_result, answer.responses)))
+        response = await self._write("kv", "Txn", request)
+        return TxnResult(response.succeeded, tuple(map(_step_result, response.responses)))
 
     # ---- leases -------------------------------------------------------------------------------------------------
 
@@ -179,7 +179,7 @@ class EtcdKv:
 
     async def _read(self, stub: str, method: str, request: Any) -> Any:
         clock = asyncio.get_running_loop().time
-        ends_s = clock() + self._members.timeout_s
+        deadline_s = clock() + self._members.timeout_s
         members = len(self._members)
         attempts = 0
         while True:
@@ -188,7 +188,7 @@ class EtcdKv:
                 return await self._members.call(stub, method, request, self._members.timeout_s / members)
             except rpc.AioRpcError as error:
                 # Try every member, even if a stall of this machine has already used up the timeout.
-                if error.code() in _REFUSALS or (clock() >= ends_s and attempts >= members):
+                if error.code() in _REFUSALS or (clock() >= deadline_s and attempts >= members):
                     raise Refused(_error_text(error)) from error
             await asyncio.sleep(_RETRY_S)
 
@@ -206,14 +206,14 @@ async def check(url: str) -> int:
     """
     kv = await EtcdKv.open((url,), timeout_ms=1_000 * RESPONSE_TIMEOUT_S, within_s=RESPONSE_TIMEOUT_S)
     try:
-        lease, least_s = await kv.grant_with_ttl(1_000)
+        lease, min_ttl_s = await kv.grant_with_ttl(1_000)
         await kv.put(f"{KEY_PREFIX}check:{secrets.token_hex(8)}", "", lease)
         await kv.revoke(lease)
     except (Refused, OutcomeUnknown) as error:
         raise EnvironmentFailed(f"cannot write keys with the prefix {KEY_PREFIX!r}: {error}") from None
     finally:
         await kv.close()
-    return least_s * 1_000
+    return min_ttl_s * 1_000
 
 
 def _error_text(error: rpc.AioRpcError) -> str:

@@ -26,6 +26,7 @@ from cluster.commands.roster import Roster, resolve
 from cluster.core.errors import UNDECODABLE, EnvironmentFailed
 from cluster.processes.zygote import Continued, Exited, Report, Started, Stopped
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES = ("aetcd",)
 PRELOADS: tuple[str, ...] = ()  # gRPC must not be loaded before a fork
 URLS = ETCD

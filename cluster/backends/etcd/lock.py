@@ -40,14 +40,14 @@ class KvLock:
 
     async def _create_lock_key(self, key: str, owner: str, lease: int) -> int | None:
         try:
-            made = await self._kv.txn((Compare(key, "create", "=", 0),), (Put(key, owner, lease),))
+            result = await self._kv.txn((Compare(key, "create", "=", 0),), (Put(key, owner, lease),))
         except (OutcomeUnknown, Refused):
             return None
-        if not made.succeeded:
+        if not result.succeeded:
             return None
-        (wrote,) = made.steps
-        assert isinstance(wrote, PutResult)
-        return wrote.revision
+        (put_result,) = result.steps
+        assert isinstance(put_result, PutResult)
+        return put_result.revision
 
     async def _revoke_lease(self, lease: int) -> None:
         try:
@@ -65,8 +65,8 @@ class KvLock:
 
     async def holder(self, name: str) -> str | None:
         """Return the lock's current owner, or None if it is free."""
-        held = await self._kv.get(self._key(name))
-        return None if held is None else held.value
+        entry = await self._kv.get(self._key(name))
+        return None if entry is None else entry.value
 
     def _key(self, name: str) -> str:
         return f"{self._prefix}lock:{name}"

@@ -130,22 +130,22 @@ class Members:
 
 async def resolve_members(addresses: Iterable[Address]) -> list[Member]:
     """Return a member for each IP address of each host. Raise `EnvironmentFailed` if no host name resolves."""
-    found = []
-    unknown = []
+    members = []
+    unresolved = []
     for address in addresses:
         try:
-            known = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+            resolved = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
         except (socket.gaierror, UnicodeError):
-            unknown.append(address.host)
+            unresolved.append(address.host)
             continue
-        found += [Member(address, _target(family, place)) for family, _, _, _, place in known]
-    if not found:
-        raise EnvironmentFailed(f"host not found: {', '.join(unknown)}")
-    return found
+        members += [Member(address, _target(family, socket_address)) for family, _, _, _, socket_address in resolved]
+    if not members:
+        raise EnvironmentFailed(f"host not found: {', '.join(unresolved)}")
+    return members
 
 
-def _target(family: int, place: tuple[Any, ...]) -> str:
-    host, port = place[:2]
+def _target(family: int, socket_address: tuple[Any, ...]) -> str:
+    host, port = socket_address[:2]
     return f"ipv6:[{host}]:{port}" if family == socket.AF_INET6 else f"ipv4:{host}:{port}"
 
 

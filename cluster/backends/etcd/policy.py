@@ -60,17 +60,17 @@ def lease_ms(options: Mapping[str, Any]) -> float:
 
 
 def _policy_of_timers(heartbeat_ms: float, election_ms: float, spread: float) -> Policy:
-    least_us = round(election_ms * MS)
+    election_min_us = round(election_ms * MS)
     raft = msgspec.structs.replace(
         Policy().raft,
         heartbeat_us=round(heartbeat_ms * MS),
-        election_min_us=least_us,
-        election_max_us=round(least_us * spread),
-        storage_stall_us=4 * least_us,
-        transfer_timeout_us=2 * least_us,
+        election_min_us=election_min_us,
+        election_max_us=round(election_min_us * spread),
+        storage_stall_us=4 * election_min_us,
+        transfer_timeout_us=2 * election_min_us,
     )
     # A node considers itself frozen after a clock gap that is longer than the election timeout.
-    return Policy(raft=raft, freeze_gap_us=max(Policy().freeze_gap_us, least_us))
+    return Policy(raft=raft, freeze_gap_us=max(Policy().freeze_gap_us, election_min_us))
 
 
 def _heartbeat_ms(text: str, election_ms: float) -> float:

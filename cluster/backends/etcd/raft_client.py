@@ -149,19 +149,19 @@ class RaftKv:
     async def _request(self, operation: Operation) -> Reply:
         if reason := validation_error(operation):
             raise Refused(reason)
-        ends_us = now_us() + self._timeout_us
+        deadline_us = now_us() + self._timeout_us
         while True:
             # A write attempt gets all the remaining time: abandoning it early would only make its outcome unknown.
-            left_us = max(0, ends_us - now_us())
-            reads = isinstance(operation, READS)
-            reply, node = await self._route.request(operation, min(self._attempt_us, left_us) if reads else left_us)
+            left_us = max(0, deadline_us - now_us())
+            is_read = isinstance(operation, READS)
+            reply, node = await self._route.request(operation, min(self._attempt_us, left_us) if is_read else left_us)
             if reply.outcome == "ok":
                 return reply
-            if reply.outcome == "unknown" and not reads:
+            if reply.outcome == "unknown" and not is_read:
                 raise OutcomeUnknown(f"{node}: {reply.error}")
             if reply.outcome == "fail" and (reply.revision > 0 or reply.error in _DEFINITE_ERRORS):
                 raise Refused(reply.error)  # rejected by the state machine, so a retry would not help
-            if now_us() >= ends_us:
+            if now_us() >= deadline_us:
                 raise Refused(
                     f"no node served the request within {self._timeout_us // MS} ms; "
                     f"last error from {node}: {reply.error}"

@@ -92,12 +92,12 @@ class MqttClient:
 async def check(url: str) -> int:
     """Verify that a run can publish and subscribe at `url`, or raise `EnvironmentFailed`. Return 0: no minimum TTL."""
     name = f"{TOPIC_PREFIX}check:{secrets.token_hex(8)}"
-    async with MqttClient(url, name) as port:
-        await port.subscribe(name, 1)
-        await port.publish(name, b"", 1)
+    async with MqttClient(url, name) as client:
+        await client.subscribe(name, 1)
+        await client.publish(name, b"", 1)
         try:
             async with asyncio.timeout(RESPONSE_TIMEOUT_S):
-                await port.next()
+                await client.next()
         except TimeoutError:
             # A broker silently drops messages that the client is not permitted to publish.
             raise EnvironmentFailed(

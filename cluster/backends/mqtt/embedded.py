@@ -16,6 +16,7 @@ from cluster.backends.address import MQTT
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.workload.run_clock import loop_with_lab_clock
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES = ("aiomqtt", "amqtt")
 PRELOADS = ("cluster.backends.mqtt.client",)
 URLS = MQTT

@@ -102,16 +102,16 @@ class RedisClient:
 
 async def check(url: str) -> int:
     """Verify that a run can write keys at `url`, or raise `EnvironmentFailed`. Return 0: there is no minimum TTL."""
-    port = RedisClient(url)
+    client = RedisClient(url)
     try:
-        if await port.is_cluster_node():
+        if await client.is_cluster_node():
             raise EnvironmentFailed("Redis cluster mode is not supported: use a standalone server, or omit --backend")
-        await port.script(_WRITE_TEST_SCRIPT, (f"{KEY_PREFIX}check:{secrets.token_hex(8)}",))
+        await client.script(_WRITE_TEST_SCRIPT, (f"{KEY_PREFIX}check:{secrets.token_hex(8)}",))
     except (RedisError, OSError) as error:
         reason = " ".join(str(error).split())
         if reason.startswith(("HELLO must be called", "Authentication required")):
             reason = "authentication required: use redis://USER:PASSWORD@HOST:PORT"
         raise EnvironmentFailed(f"Redis rejected the request: {reason}") from None
     finally:
-        await port.close()
+        await client.close()
     return 0

@@ -23,6 +23,7 @@ from cluster.backends.environment import exec_server
 from cluster.backends.group import Group, GroupSpec, Launch, Trace
 from cluster.core.errors import EnvironmentFailed
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES = ("redis",)
 # Importing the client takes about 250 ms.
 PRELOADS = ("cluster.backends.redis.client",)
@@ -47,12 +48,12 @@ class Server(msgspec.Struct, frozen=True):
 
 # The server's clock cannot be stopped, so a freeze removes all TTLs and restores them afterwards.
 _REMOVE_TTLS = """
-local lives = {}
+local ttls = {}
 for _, key in ipairs(redis.call('KEYS', '*')) do
   local left = redis.call('PTTL', key)
-  if left > 0 then redis.call('PERSIST', key); lives[#lives + 1] = key; lives[#lives + 1] = left end
+  if left > 0 then redis.call('PERSIST', key); ttls[#ttls + 1] = key; ttls[#ttls + 1] = left end
 end
-return lives"""
+return ttls"""
 _RESTORE_TTLS = "for i = 1, #ARGV, 2 do redis.call('PEXPIRE', ARGV[i], ARGV[i + 1]) end"
 
 

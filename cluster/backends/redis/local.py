@@ -11,6 +11,7 @@ from cluster.backends.group import GroupSpec, Trace
 from cluster.backends.redis import embedded
 from cluster.core.errors import EnvironmentFailed
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES = embedded.PACKAGES
 PRELOADS = embedded.PRELOADS
 URLS = embedded.URLS

@@ -67,7 +67,7 @@ class StreamClient:
         found: list[Entry] = []
         start = "-"
         while pending := await self._redis.xpending_range(stream, group, min=start, max="+", count=BATCH):
-            ids: list[Any] = [_text(one["message_id"]) for one in pending]
+            ids: list[Any] = [_text(item["message_id"]) for item in pending]
             entries: Any = await self._redis.xclaim(stream, group, consumer, 0, ids)
             found += [(stream, _text(entry), fields[_FIELD]) for entry, fields in entries]
             since_ms, _, number = ids[-1].partition("-")
@@ -77,10 +77,10 @@ class StreamClient:
     async def read(self, streams: tuple[str, ...], group: str, consumer: str, *, acknowledged: bool) -> list[Entry]:
         """Wait for new entries (XREADGROUP). With `acknowledged` (NOACK), delivery counts as acknowledgement."""
         wanted: dict[Any, Any] = dict.fromkeys(streams, ">")
-        answer = await self._redis.xreadgroup(group, consumer, wanted, count=BATCH, block=0, noack=acknowledged)
+        response = await self._redis.xreadgroup(group, consumer, wanted, count=BATCH, block=0, noack=acknowledged)
         return [
             (_text(stream), _text(entry), fields[_FIELD])
-            for stream, entries in _pairs(answer)
+            for stream, entries in _pairs(response)
             for entry, fields in entries
         ]
 
@@ -120,8 +120,8 @@ def _text(value: Any) -> str:
     return value.decode() if isinstance(value, bytes) else str(value)
 
 
-def _pairs(answer: Any) -> list[tuple[Any, Any]]:
+def _pairs(response: Any) -> list[tuple[Any, Any]]:
     """Normalize an XREADGROUP response to `(stream, entries)` pairs. RESP2 sends pairs, and RESP3 sends a map."""
-    if isinstance(answer, dict):
-        return [(stream, [entry for entries in parts for entry in entries]) for stream, parts in answer.items()]
-    return list(answer or ())
+    if isinstance(response, dict):
+        return [(stream, [entry for entries in parts for entry in entries]) for stream, parts in response.items()]
+    return list(response or ())

@@ -44,9 +44,9 @@ class StoreClient:
             async with asyncio.timeout(timeout_us / 1e6):
                 connection = await self._accepted_connection(node)
                 self._id += 1
-                answer = connection.send(self._id, request)
+                response = connection.send(self._id, request)
                 sent = True
-                return await answer
+                return await response
         except TimeoutError:
             error = f"{node}: no answer in time"
         except OSError as failure:
@@ -89,9 +89,9 @@ class _Connection(asyncio.Protocol):
     def send(self, id: int, request: Request) -> asyncio.Future[Reply]:
         assert self._transport is not None, "a request needs an accepted connection"
         self._transport.write(REQUEST.encode(ClientRequest(id, request)))
-        answer = self._waiting[id] = asyncio.get_running_loop().create_future()
-        answer.add_done_callback(lambda _: self._waiting.pop(id, None))
-        return answer
+        response = self._waiting[id] = asyncio.get_running_loop().create_future()
+        response.add_done_callback(lambda _: self._waiting.pop(id, None))
+        return response
 
     def close(self) -> None:
         self.closed = True
@@ -106,10 +106,10 @@ class _Connection(asyncio.Protocol):
             for body in self._frames.feed(data):
                 if self.accepted.done():
                     reply = REPLY.decode_body(body)
-                    if (answer := self._waiting.get(reply.id)) is not None and not answer.done():
-                        answer.set_result(reply.reply)
+                    if (response := self._waiting.get(reply.id)) is not None and not response.done():
+                        response.set_result(reply.reply)
                 else:
-                    self._answer_handshake(wire.HANDSHAKE.decode_body(body))
+                    self._continue_handshake(wire.HANDSHAKE.decode_body(body))
         except ProtocolError:
             self.close()
 
@@ -122,7 +122,7 @@ class _Connection(asyncio.Protocol):
                 waiting.set_exception(ProtocolError("the connection was lost"))
                 waiting.exception()  # mark as retrieved, because the caller may have stopped waiting
 
-    def _answer_handshake(self, message: wire.Handshake) -> None:
+    def _continue_handshake(self, message: wire.Handshake) -> None:
         assert self._transport is not None
         if isinstance(message, wire.Challenge):
             proof = wire.prove(self._secret, message.nonce, "client", self._name, 0)

@@ -40,6 +40,7 @@ from cluster.faults.plan import FaultPlan, LinkFault, compose
 from cluster.net.connection import CallbackConnection
 from cluster.processes.zygote import Exited, Report
 
+# The attributes of a backend module, as documented in `cluster.backends.group.Kind`.
 PACKAGES: tuple[str, ...] = ()
 PRELOADS = ("cluster.backends.ringstore.process", "cluster.backends.ringstore.client")
 URLS = None  # no external server can replace this backend
@@ -78,8 +79,8 @@ class StoreGroup(Group):
                 spec.registry, f"faultline:store:{secrets.token_hex(8)}:", round(_ENTRY_MS * spec.scale)
             )
         self._starts = dict.fromkeys(spec.names, 0)
-        # Nodes that exited for lack of seeds. Their restart is not delayed by the runbook's start order.
-        self._ended_by_themselves: set[NodeId] = set()
+        # Nodes that exited for lack of seeds. Their restart is not delayed by the configured restart order.
+        self._exited_voluntarily: set[NodeId] = set()
         self._plan = FaultPlan()
         self._plan_versions: dict[NodeId, int] = {}  # the confirmed fault plan version of each running node
         self._node_by_connection: dict[CallbackConnection[Any], NodeId] = {}
@@ -107,7 +108,7 @@ class StoreGroup(Group):
         layout = self._layout
         self._starts[name] += 1
         is_restart = self._starts[name] > 1
-        held_back = is_restart and name in layout.later and name not in self._ended_by_themselves
+        is_delayed = is_restart and name in layout.later and name not in self._exited_voluntarily
         spec = StoreSpec(
             node=name,
             life=self._starts[name],
@@ -121,7 +122,7 @@ class StoreGroup(Group):
             plan=self._plan,
             seeds=layout.seeds if is_restart else None,
             registry=self._registry,
-            wait_us=round(SECOND * self._spec.scale) if held_back else 0,
+            wait_us=round(SECOND * self._spec.scale) if is_delayed else 0,
             clock=self._spec.clock,
         )
         return Launch(_ENTRY, msgspec.msgpack.encode(spec))
@@ -147,9 +148,9 @@ class StoreGroup(Group):
         if isinstance(report, Exited):
             self._plan_versions.pop(report.name, None)
             if report.status == self.voluntary_exit_status:
-                self._ended_by_themselves.add(report.name)
+                self._exited_voluntarily.add(report.name)
             else:
-                self._ended_by_themselves.discard(report.name)
+                self._exited_voluntarily.discard(report.name)
             self._wake_waiters()
 
     def resolve(self, role: str) -> tuple[str, ...]:

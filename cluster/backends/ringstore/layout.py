@@ -21,7 +21,7 @@ class Layout(msgspec.Struct, frozen=True):
 
     Attributes:
         seeds: The seed nodes. None means that nodes rely on the ring they know; () means that a registry names them.
-        later: The nodes that the runbook starts in its second phase.
+        later: The nodes whose restart is delayed, according to the policy field `order`.
     """
 
     ring: dict[NodeId, Member]

@@ -47,28 +47,28 @@ INBOX_MAX = 8_192
 
 
 class LiveNode:
-    """A running ring store node. `tell` sends a message to the runner, and `broken` handles a fatal error."""
+    """A running ring store node, which reports to the incident runner through `send_to_runner`."""
 
     def __init__(
         self,
         spec: StoreSpec,
         rng: Rng,
-        tell: Callable[[PlanApplied | Traced], None],
-        broken: Callable[[BaseException], None],
+        send_to_runner: Callable[[PlanApplied | Traced], None],
+        on_fatal_error: Callable[[BaseException], None],
     ) -> None:
         self._spec = spec
-        self._send_to_runner = tell
-        self._on_fatal_error = broken
+        self._send_to_runner = send_to_runner
+        self._on_fatal_error = on_fatal_error
         self._file = RowFile(spec.file)
         ring = {**spec.ring, **self._file.ring()}
         self._node = RingStoreNode(
             spec.node, ring, spec.policy, rng, spec.life, self._file.rows(), self._file.hints(), spec.seeds
         )
         self._shim = FaultShim(spec.node, rng)
-        complaints = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
+        warnings = WarningLog(lambda text: self._trace("complaint", text=text), now_us)
         identity = Identity(spec.node, spec.life, spec.ports, spec.secret)
-        self._transport = Transport(identity, self._shim, self, self._open_client, complaints, rng, PEER)
-        self._freeze_watch = PauseDetector(spec.policy.freeze_gap_us, now_us())
+        self._transport = Transport(identity, self._shim, self, self._open_client, warnings, rng, PEER)
+        self._pause_detector = PauseDetector(spec.policy.freeze_gap_us, now_us())
         self._waiting_inputs: deque[RingStoreNodeInput] = deque()
         self._datagrams: deque[FromGossip] = deque()
         self._persists: list[Persist] = []
@@ -147,7 +147,7 @@ class LiveNode:
     def _step(self) -> None:
         """Handle all queued input and due timers, then persist the resulting writes."""
         now = now_us()
-        if gap := self._freeze_watch.tick(now):
+        if gap := self._pause_detector.tick(now):
             self._trace("froze", ms=gap // 1_000)
             self._handle(Froze(gap), now)
         inputs = self._waiting_inputs
@@ -206,8 +206,8 @@ class LiveNode:
         held = self._shim.due_us()
         due = min(
             self._node.deadline(),
-            now + self._freeze_watch.interval_us,
-            now + self._freeze_watch.interval_us if held is None else held,
+            now + self._pause_detector.interval_us,
+            now + self._pause_detector.interval_us if held is None else held,
         )
         self._timer = asyncio.get_running_loop().call_later(max(0, due - now) / 1e6, self.wake)
 

@@ -23,29 +23,29 @@ _POLLS_PER_TTL = 8
 
 
 async def follow_seed_registry(
-    registry: Registry, node: NodeId, life: int, rng: Rng, named: Callable[[NodeId], None]
+    registry: Registry, node: NodeId, start_count: int, rng: Rng, on_seed: Callable[[NodeId], None]
 ) -> None:
-    """Compete for the seed entry until cancelled, and call `named` with the seed whenever the entry changes."""
-    me = f"{node}.{life}"
+    """Compete for the seed entry until cancelled, and call `on_seed` with the seed whenever the entry changes."""
+    incarnation = f"{node}.{start_count}"
     known = ""
     lock = None
     while True:
         try:
             lock = lock or KvLock(
-                await open_urls(registry.urls, me, rng, timeout_ms=registry.entry_ms), registry.prefix
+                await open_urls(registry.urls, incarnation, rng, timeout_ms=registry.entry_ms), registry.prefix
             )
-            entry = await _renew_or_read_entry(lock, me, registry.entry_ms)
+            entry = await _renew_or_read_entry(lock, incarnation, registry.entry_ms)
         except (Refused, OutcomeUnknown, EnvironmentFailed):
             entry = known
         seed = entry.partition(".")[0]
-        if entry not in ("", known) and (seed != node or entry == me):
+        if entry not in ("", known) and (seed != node or entry == incarnation):
             known = entry
-            named(seed)
+            on_seed(seed)
         await asyncio.sleep(registry.entry_ms / _POLLS_PER_TTL / 1_000)
 
 
-async def _renew_or_read_entry(lock: KvLock, me: str, entry_ms: int) -> str:
+async def _renew_or_read_entry(lock: KvLock, incarnation: str, entry_ms: int) -> str:
     """Renew or acquire the entry if possible, and return its holder, or "" if it has just expired."""
-    if await lock.extend(_SEED, me, entry_ms) or await lock.acquire(_SEED, me, entry_ms) is not None:
-        return me
+    if await lock.extend(_SEED, incarnation, entry_ms) or await lock.acquire(_SEED, incarnation, entry_ms) is not None:
+        return incarnation
     return await lock.holder(_SEED) or ""

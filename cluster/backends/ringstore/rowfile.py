@@ -48,34 +48,34 @@ class RowFile:
         return load_rows(self._connection)
 
     def hints(self) -> dict[int, Hint]:
-        kept = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
-        return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in kept}
+        stored = self._connection.execute("SELECT number, hint FROM hints ORDER BY number")
+        return {number: msgspec.msgpack.decode(hint, type=Hint) for number, hint in stored}
 
     def ring(self) -> dict[str, Member]:
         """Return the ring entries that have changed since bootstrap, including this node's own."""
         found = self._connection.execute("SELECT node, member FROM ring")
         return {node: msgspec.msgpack.decode(member, type=Member) for node, member in found}
 
-    def write(self, works: Iterable[Persist]) -> None:
+    def write(self, effects: Iterable[Persist]) -> None:
         """Commit a batch of `Persist` effects in one durable transaction."""
         run = self._connection.execute
         run("BEGIN IMMEDIATE")
-        for work in works:
-            if work.wipe:
+        for effect in effects:
+            if effect.wipe:
                 run("DELETE FROM rows")
                 run("DELETE FROM hints")
-            for node, epoch in work.removed:
+            for node, epoch in effect.removed:
                 run("INSERT INTO removals VALUES (?, ?, ?)", (node, epoch, now_us()))
-            for node, member in work.ring:
+            for node, member in effect.ring:
                 run("INSERT OR REPLACE INTO ring VALUES (?, ?)", (node, msgspec.msgpack.encode(member)))
-            for key, cells in work.rows:
+            for key, cells in effect.rows:
                 for name, cell in cells.items():
                     run(_MERGE, (key, name, cell.stamp, cell.value, cell.over))
-            for number, hint in work.hints:
+            for number, hint in effect.hints:
                 run("INSERT OR REPLACE INTO hints VALUES (?, ?)", (number, msgspec.msgpack.encode(hint)))
-            for number in work.done:
+            for number in effect.done:
                 run("DELETE FROM hints WHERE number = ?", (number,))
-            for key, name, stamp in work.purged:
+            for key, name, stamp in effect.purged:
                 run("DELETE FROM rows WHERE key = ? AND name = ? AND stamp = ? AND value IS NULL", (key, name, stamp))
         run("COMMIT")
 

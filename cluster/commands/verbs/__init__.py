@@ -56,9 +56,9 @@ def display_command(text: str) -> str:
     Script lines and overrides work too. The result parses to the same command. Any other text is returned unchanged.
     """
     words = text.split(" ")
-    place = 0
-    while place < len(words) and words[place] in _PREFIXES:
-        place += 2
-    if place < len(words) and words[place] in BY_NAME:
-        words[place] = BY_NAME[words[place]].name
+    position = 0
+    while position < len(words) and words[position] in _PREFIXES:
+        position += 2
+    if position < len(words) and words[position] in BY_NAME:
+        words[position] = BY_NAME[words[position]].name
     return " ".join(words)

@@ -35,6 +35,8 @@ class ResponseCommand(BaseCommand, frozen=True):
 
 
 class DropResponse(ResponseCommand, frozen=True):
+    """Drops the responses."""
+
     hits: int = 1
     field: str = ""
     values: tuple[str, ...] = ()
@@ -58,8 +60,8 @@ class HoldResponse(ResponseCommand, frozen=True):
         return f"hold-response {self.link} {write_duration(self.hold_us)}{_format_call_filter(self)}"
 
     def predicted_effect(self) -> str:
-        late = write_duration(self.hold_us)
-        return f"{self.called} handles {_describe_calls(self)}, but responds {late} late."
+        delay = write_duration(self.hold_us)
+        return f"{self.called} handles {_describe_calls(self)}, but responds {delay} late."
 
 
 class Arm(BaseCommand, frozen=True):
@@ -110,20 +112,20 @@ def _describe_calls(command: DropResponse | HoldResponse) -> str:
 
 
 def _describe_action(action: str, length: str) -> str:
-    back = f" and restarts after {length}" if length else " and stays down"
+    recovery = f" and restarts after {length}" if length else " and stays down"
     return {
         "pause": f"pauses there (SIGSTOP) for {length}",
         "delay": f"is delayed there by {length}; its other tasks keep running",
-        "crash": f"crashes there (SIGKILL){back}",
-        "term": f"is terminated there (SIGTERM){back}",
+        "crash": f"crashes there (SIGKILL){recovery}",
+        "term": f"is terminated there (SIGTERM){recovery}",
     }[action]
 
 
 def _caller_and_called(line: Line) -> tuple[str, str]:
     caller = _one_process(line)
-    between = line.take("'>' and the called process")
-    if between.text != ">":
-        raise invalid_word(between, "'>' and the called process")
+    separator = line.take("'>' and the called process")
+    if separator.text != ">":
+        raise invalid_word(separator, "'>' and the called process")
     return caller, _one_process(line)
 
 
@@ -155,23 +157,23 @@ def _parse_call_filter(line: Line) -> tuple[int, str, tuple[str, ...]]:
 
 
 def _read_drop_response(line: Line) -> DropResponse:
-    caller, called = _caller_and_called(line)
-    return DropResponse(caller, called, *_parse_call_filter(line))
+    caller, callee = _caller_and_called(line)
+    return DropResponse(caller, callee, *_parse_call_filter(line))
 
 
 def _read_hold_response(line: Line) -> HoldResponse:
-    caller, called = _caller_and_called(line)
+    caller, callee = _caller_and_called(line)
     expected = "a delay such as 800ms"
     hold_us = parse_duration_word(line.take(expected), expected)
-    return HoldResponse(caller, called, hold_us, *_parse_call_filter(line))
+    return HoldResponse(caller, callee, hold_us, *_parse_call_filter(line))
 
 
 def _arm(line: Line) -> Arm:
     known = line.dialect.failpoints
-    where = line.take("a failpoint of this incident")
-    failpoint = match_name(where.text, known)
+    word = line.take("a failpoint of this incident")
+    failpoint = match_name(word.text, known)
     if failpoint is None:
-        raise invalid_word(where, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
+        raise invalid_word(word, f"a failpoint of this incident ({', '.join(known) or 'it has none'})", known)
     expected = f"{', '.join(ACTIONS[:-1])} or {ACTIONS[-1]}"
     action = line.take(expected)
     if action.key not in ACTIONS:
@@ -188,10 +190,10 @@ def _arm(line: Line) -> Arm:
 
 def _type(line: Line) -> Type:
     known = line.dialect.editors
-    where = line.take("an editor of this run")
-    editor = match_name(where.text, known)
+    word = line.take("an editor of this run")
+    editor = match_name(word.text, known)
     if editor is None:
-        raise invalid_word(where, f"an editor of this run ({', '.join(known) or 'it has none'})", known)
+        raise invalid_word(word, f"an editor of this run ({', '.join(known) or 'it has none'})", known)
     if not line.words:
         raise incomplete_command(line.text, "the text to type")
     text = " ".join(line.remainder().split())

@@ -29,7 +29,7 @@ class Thaw(BaseCommand, frozen=True):
 
 
 class RunTo(BaseCommand, frozen=True):
-    """Runs the lab until the next occurrence of `moment`, then freezes it."""
+    """Runs the lab until the event `moment` ("role leader": a leader is elected), then freezes it."""
 
     moment: str
 
@@ -57,12 +57,12 @@ class PaceStep(BaseCommand, frozen=True):
     def after(self, pace: float) -> float:
         """Return the pace that follows `pace`. Raises `UsageError` at either end of the range."""
         paces = list(PACES.values())
-        place = paces.index(pace) + (1 if self.slower else -1)
-        if not 0 <= place < len(paces):
+        position = paces.index(pace) + (1 if self.slower else -1)
+        if not 0 <= position < len(paces):
             raise UsageError(
                 "already at the slowest pace" if self.slower else "already at the fastest pace (real time)"
             )
-        return paces[place]
+        return paces[position]
 
 
 def pace_text(pace: float) -> str:

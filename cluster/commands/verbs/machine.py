@@ -14,6 +14,8 @@ _SKEW_MAX_US = 3_600 * SECOND
 
 
 class Skew(NodeCommand, frozen=True, kw_only=True):
+    """Steps the nodes' clocks forward or back by `skew_us`."""
+
     skew_us: Micros
     for_us: Micros = 0
 
@@ -23,6 +25,8 @@ class Skew(NodeCommand, frozen=True, kw_only=True):
 
 
 class Drift(NodeCommand, frozen=True, kw_only=True):
+    """Runs the nodes' clocks at `factor` times the normal rate."""
+
     factor: float
     for_us: Micros = 0
 

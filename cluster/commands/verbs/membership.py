@@ -14,6 +14,8 @@ _RUMOUR_CHARS_MAX = 200
 
 
 class Transfer(NodeCommand, frozen=True):
+    """Transfers leadership to the target."""
+
     def canonical(self) -> str:
         return f"transfer {self.targets_text}"
 
@@ -45,6 +47,8 @@ class Replace(NodeCommand, frozen=True):
 
 
 class Rumour(BaseCommand, frozen=True):
+    """Sends a text to one node, which spreads it by gossip."""
+
     text: str = ""
 
     def canonical(self) -> str:

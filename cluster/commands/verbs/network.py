@@ -74,10 +74,10 @@ class Cut(BaseCommand, frozen=True, kw_only=True):
             return _links_between(self.sides[0], self.sides[1])
         return tuple(
             pair
-            for one in self.sides
+            for side in self.sides
             for other in self.sides
-            if one is not other
-            for pair in _links_between(one, other)
+            if side is not other
+            for pair in _links_between(side, other)
         )
 
     @property
@@ -159,11 +159,14 @@ class LinkCommand(BaseCommand, frozen=True, kw_only=True):
 
     @property
     def which(self) -> str:
+        """The links in command syntax, such as `n1 > n2`."""
         source = format_targets(self.links.source)
         return f"{source} > {format_targets(self.links.target)}" if self.links.target else source
 
 
 class Slow(LinkCommand, frozen=True, kw_only=True):
+    """Delays each message on the links by `delay_us`, plus or minus up to `jitter_us`."""
+
     delay_us: Micros
     jitter_us: Micros = 0
     for_us: Micros = 0
@@ -189,6 +192,8 @@ class Spoil(LinkCommand, frozen=True, kw_only=True):
 
 
 class Throttle(LinkCommand, frozen=True, kw_only=True):
+    """Limits the bandwidth of the links."""
+
     bytes_per_s: int
     for_us: Micros = 0
 
@@ -204,8 +209,8 @@ def _links_between(sources: tuple[NodeId, ...], targets: tuple[NodeId, ...]) -> 
     return tuple((source, target) for source in sources for target in targets if source != target)
 
 
-def _links_touching(some: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> tuple[Pair, ...]:
-    return tuple((a, b) for a in nodes for b in nodes if a != b and (a in some or b in some))
+def _links_touching(targets: tuple[NodeId, ...], nodes: tuple[NodeId, ...]) -> tuple[Pair, ...]:
+    return tuple((a, b) for a in nodes for b in nodes if a != b and (a in targets or b in targets))
 
 
 def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple[NodeId, ...] = ()) -> tuple[Pair, ...]:
@@ -219,16 +224,16 @@ def blocked_links_of_shape(shape: str, voters: tuple[NodeId, ...], others: tuple
     if shape == "bridge":
         if count < 3:
             raise UsageError(f"a bridge partition needs at least 3 voters; the cluster has {count}")
-        apart = {(i, j) for i in range(count) for j in range(count) if i < middle < j or j < middle < i}
+        blocked = {(i, j) for i in range(count) for j in range(count) if i < middle < j or j < middle < i}
         hosts = [i for i in range(count) if i != middle]
     else:
         reach = (middle + 1) // 2  # neighbors on each side that form a majority with the voter itself
         if 2 * reach + 1 >= count:
             raise UsageError(f"a ring partition needs at least 4 voters; the cluster has {count}")
-        apart = {(i, j) for i in range(count) for j in range(count) if min((i - j) % count, (j - i) % count) > reach}
+        blocked = {(i, j) for i in range(count) for j in range(count) if min((i - j) % count, (j - i) % count) > reach}
         hosts = list(range(count))
     positions = [*enumerate(voters), *((hosts[k % len(hosts)], node) for k, node in enumerate(others))]
-    return tuple((a, b) for i, a in positions for j, b in positions if (i, j) in apart)
+    return tuple((a, b) for i, a in positions for j, b in positions if (i, j) in blocked)
 
 
 # ---- parsing -------------------------------------------------------------------------------------------------------
@@ -242,19 +247,19 @@ def _cut(line: Line) -> Cut | CutShape:
             line.words[0], f"{line.dialect.either}, ring or bridge", (*line.dialect.known, *PARTITION_SHAPES)
         )
     sides = [take_targets(line)]
-    between = line.take("'|' (two sides) or '>' (one way)")
-    if between.text not in ("|", ">"):
-        raise invalid_word(between, "'|' (two sides) or '>' (one way)")
+    separator = line.take("'|' (two sides) or '>' (one way)")
+    if separator.text not in ("|", ">"):
+        raise invalid_word(separator, "'|' (two sides) or '>' (one way)")
     sides.append(take_targets(line))
-    while line.words and between.text == "|":
-        again = line.take("'|'")
-        if again.text != "|":
-            raise invalid_word(again, "'|' or the end of the line")
+    while line.words and separator.text == "|":
+        next_separator = line.take("'|'")
+        if next_separator.text != "|":
+            raise invalid_word(next_separator, "'|' or the end of the line")
         sides.append(take_targets(line))
     line.end()
     if len(sides) > _SIDES_MAX:
         raise UsageError(f"too many sides in the partition: {len(sides)} (maximum {_SIDES_MAX})")
-    return Cut(sides=tuple(sides), one_way=between.text == ">", for_us=line.for_us)
+    return Cut(sides=tuple(sides), one_way=separator.text == ">", for_us=line.for_us)
 
 
 def _isolate(line: Line) -> Isolate:
@@ -280,9 +285,9 @@ def _spoil(line: Line) -> Spoil:
     word = line.take("a percentage such as 20%")
     chance = read_percent(word.text)
     if chance is None or chance <= 0:
-        share = read_number(word.text)
-        if share is not None and 0 < share < 1:
-            raise invalid_word(word, f"a percentage such as 20% (write {write_percent(share)} or {word.text}%)")
+        fraction = read_number(word.text)
+        if fraction is not None and 0 < fraction < 1:
+            raise invalid_word(word, f"a percentage such as 20% (write {write_percent(fraction)} or {word.text}%)")
         raise invalid_quantity(word, "a percentage between 0% and 100%, such as 20%", "%")
     return line.end_with(Spoil(verb=line.verb.text, links=links, chance=chance, for_us=line.for_us))
 

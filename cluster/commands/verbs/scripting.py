@@ -113,7 +113,7 @@ def _expect(line: Line) -> Expect:
     first = line.take("leader, writes, or a node and its state")
     alone = not line.words or line.words[0].key in _DURATION_WORDS
     if first.key in CLUSTER_CONDITIONS and (absent or alone):
-        what = first.key
+        condition = first.key
         targets = Targets()
     elif absent or not starts_with_target(line, first):
         expected = " or ".join(CLUSTER_CONDITIONS) if absent else "leader, writes, or a node and its state"
@@ -124,32 +124,34 @@ def _expect(line: Line) -> Expect:
         )
     else:
         line.words.insert(0, first)
-        what, targets, absent = _parse_node_state(line)
+        condition, targets, absent = _parse_node_state(line)
     within_us, for_us = _parse_time_limit(line)
     line.end()
-    return Expect(what=what, targets=targets, absent=absent, within_us=within_us, for_us=for_us)
+    return Expect(what=condition, targets=targets, absent=absent, within_us=within_us, for_us=for_us)
 
 
 def _parse_node_state(line: Line) -> tuple[str, Targets, bool]:
     """Parse `TARGETS [not] STATE` into (state, targets, negated). In `n1 leader`, the last word is the state."""
     expected = f"a state: {', '.join(NODE_STATES)}"
-    ends = next((place for place, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words))
-    if ends < 2:
+    limit_index = next(
+        (position for position, word in enumerate(line.words) if word.key in _DURATION_WORDS), len(line.words)
+    )
+    if limit_index < 2:
         raise (
-            invalid_word(line.words[ends], expected)
-            if ends < len(line.words)
+            invalid_word(line.words[limit_index], expected)
+            if limit_index < len(line.words)
             else incomplete_command(line.text, expected)
         )
-    state = line.words.pop(ends - 1)
+    state = line.words.pop(limit_index - 1)
     if state.key == "not":
         raise incomplete_command(line.text, expected)
-    what = _STATE_SYNONYMS.get(state.key, state.key)
-    if what not in NODE_STATES:
+    condition = _STATE_SYNONYMS.get(state.key, state.key)
+    if condition not in NODE_STATES:
         raise invalid_word(state, expected, NODE_STATES)
-    absent = ends > 2 and line.words[ends - 2].key == "not"
+    absent = limit_index > 2 and line.words[limit_index - 2].key == "not"
     if absent:
-        line.words.pop(ends - 2)
-    return what, take_targets(line), absent
+        line.words.pop(limit_index - 2)
+    return condition, take_targets(line), absent
 
 
 def _parse_time_limit(line: Line) -> tuple[Micros, Micros]:

@@ -18,9 +18,9 @@ class SetToggle(BaseCommand, frozen=True):
 
 
 def _set(line: Line) -> SetToggle:
-    toggle = line.take("a setting")
+    setting = line.take("a setting")
     value = line.take("a value")
-    return line.end_with(SetToggle(*line.dialect.check_setting(toggle, value)))
+    return line.end_with(SetToggle(*line.dialect.check_setting(setting, value)))
 
 
 VERBS = (

@@ -92,9 +92,9 @@ class Bloom:
 
     def add(self, item: str) -> bool:
         before = self._set
-        for at in positions(item, self.shape):
-            byte = at >> 3
-            bit = 1 << (at & 7)
+        for position in positions(item, self.shape):
+            byte = position >> 3
+            bit = 1 << (position & 7)
             if not self._bytes[byte] & bit:
                 self._bytes[byte] |= bit
                 self._set += 1
@@ -102,7 +102,7 @@ class Bloom:
         return self._set > before
 
     def __contains__(self, item: str) -> bool:
-        return all(self._bytes[at >> 3] & 1 << (at & 7) for at in positions(item, self.shape))
+        return all(self._bytes[position >> 3] & 1 << (position & 7) for position in positions(item, self.shape))
 
 
 def positions(item: str, shape: Shape) -> list[int]:

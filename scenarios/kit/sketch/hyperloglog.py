@@ -54,9 +54,9 @@ class HyperLogLog:
 
     def add(self, item: str) -> None:
         bits = hash_item(item, self.seed)
-        at = bits & (len(self.registers) - 1)
+        index = bits & (len(self.registers) - 1)
         rest = bits >> self.precision
-        self.registers[at] = max(self.registers[at], _rank(rest, HASH_BITS - self.precision))
+        self.registers[index] = max(self.registers[index], _rank(rest, HASH_BITS - self.precision))
 
     @property
     def estimate(self) -> int:
@@ -79,12 +79,14 @@ class HyperLogLog:
         """Return the equivalent sketch at a lower or equal precision. Dropped index bits become part of the rank."""
         assert precision <= self.precision
         folded = HyperLogLog(precision, self.seed)
-        spare = self.precision - precision
-        for at, rank in enumerate(self.registers):
+        dropped_bits = self.precision - precision
+        for index, rank in enumerate(self.registers):
             if rank:
-                place = at & (len(folded.registers) - 1)
-                rest = at >> precision
-                folded.registers[place] = max(folded.registers[place], _rank(rest, spare) if rest else spare + rank)
+                folded_index = index & (len(folded.registers) - 1)
+                rest = index >> precision
+                folded.registers[folded_index] = max(
+                    folded.registers[folded_index], _rank(rest, dropped_bits) if rest else dropped_bits + rank
+                )
         return folded
 
     def to_bytes(self) -> bytes:
@@ -116,9 +118,9 @@ def from_bytes(data: bytes) -> HyperLogLog:
         raise Incompatible("invalid sketch: expected a HyperLogLog in the Redis dense encoding")
     sketch = HyperLogLog(precision, int.from_bytes(data[6:8], "little"))
     body = data[HEADER_BYTES:]
-    for at in range(0, len(sketch.registers), 4):  # four registers are three bytes
-        group = int.from_bytes(body[at * 3 // 4 : at * 3 // 4 + 3], "little")
-        sketch.registers[at : at + 4] = bytes(group >> REGISTER_BITS * i & 63 for i in range(4))
+    for index in range(0, len(sketch.registers), 4):  # four registers are three bytes
+        group = int.from_bytes(body[index * 3 // 4 : index * 3 // 4 + 3], "little")
+        sketch.registers[index : index + 4] = bytes(group >> REGISTER_BITS * i & 63 for i in range(4))
     return sketch
 
 
@@ -140,9 +142,9 @@ def merge_unchecked(sketches: Sequence[HyperLogLog]) -> HyperLogLog:
     The result is correct only if all sketches have the same precision and seed, which is not checked.
     """
     shortest = min(sketches, key=lambda sketch: sketch.precision)
-    found = HyperLogLog(shortest.precision, shortest.seed)
-    found.registers[:] = bytes(map(max, zip(*(sketch.registers for sketch in sketches), strict=False)))
-    return found
+    merged = HyperLogLog(shortest.precision, shortest.seed)
+    merged.registers[:] = bytes(map(max, zip(*(sketch.registers for sketch in sketches), strict=False)))
+    return merged
 
 
 def _rank(bits: int, length: int) -> int:
@@ -150,12 +152,12 @@ def _rank(bits: int, length: int) -> int:
     return (bits & -bits).bit_length() if bits else length + 1
 
 
-def _sigma(share: float) -> float:
+def _sigma(fraction: float) -> float:
     """Compute Ertl's small-range correction from the fraction of empty registers."""
-    if share == 1:
+    if fraction == 1:
         return math.inf
-    power = share
-    total = share
+    power = fraction
+    total = fraction
     weight = 1.0
     while True:
         power *= power
@@ -166,16 +168,16 @@ def _sigma(share: float) -> float:
             return total
 
 
-def _tau(share: float) -> float:
+def _tau(fraction: float) -> float:
     """Compute Ertl's large-range correction from the fraction of registers that are not saturated."""
-    if share in (0, 1):
+    if fraction in (0, 1):
         return 0.0
-    total = 1 - share
+    total = 1 - fraction
     weight = 1.0
     while True:
-        share = math.sqrt(share)
+        fraction = math.sqrt(fraction)
         weight /= 2
         before = total
-        total = total - (1 - share) ** 2 * weight
+        total = total - (1 - fraction) ** 2 * weight
         if total == before:
             return total / 3

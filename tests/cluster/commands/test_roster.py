@@ -107,7 +107,7 @@ ODD = msgspec.structs.replace(SEVEN, leader="n6")
         (NOBODY_LEADS, "leader", "there is no leader: name a node, or wait for an election"),
         (NOBODY_LEADS, "leader+1", "there is no leader: name a node, or wait for an election"),
         (ODD, "leader+1", "leader n6 is not a voter: name a node instead"),
-        (FIVE, "followers.5", "there is no followers.5: the running followers are n1, n2, n4, n5"),
+        (FIVE, "followers.5", "no node matches 'followers.5' (running followers: n1, n2, n4, n5)"),
         (ONE, "followers", "no follower is running"),
         (ONE, "followers.1", "no follower is running"),
         (ALL_DOWN, "any", "no node is running"),

@@ -147,7 +147,7 @@ def test_arbitrary_text_parses_or_gives_located_errors(text: str) -> None:
     [
         ("at 1 pause n9 2s", "s.txt:1:1: unknown node n9"),
         ("at 1 cut n1,n7 | rest", "s.txt:1:1: unknown node n7"),
-        ("at 1 crash followers.9", "s.txt:1:1: there is no followers.9"),
+        ("at 1 crash followers.9", "s.txt:1:1: no node matches 'followers.9'"),
     ],
 )
 def test_unknown_node_is_a_script_error(line: str, reason: str) -> None:
