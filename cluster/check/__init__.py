@@ -7,4 +7,8 @@ The terms are those of Jepsen, Knossos and Porcupine. A *history* is a sequence 
 operation completes as `ok`, `fail` (no effect) or `info` (*indeterminate*: it may take effect at any later time, or
 never). A *position* is an index in the history. A read *observes* the value that it returns, and a compare-and-set
 (CAS) the value that it expects. A *mutation* is a write, CAS or append.
+
+Common names: `f` is the operation's function (read, write, cas or append), `place` is a position, `starts` are the
+candidate initial values of a key, and `grows` means that the key has appends. The *culprit* is the operation that
+cannot be linearized.
 """

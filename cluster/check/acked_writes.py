@@ -15,7 +15,13 @@ EXAMPLES_MAX = 5
 
 
 class AckedCount(msgspec.Struct, frozen=True):
-    """Of `acked` slots, `lost` are missing or hold an older number. `examples` describes the first few losses."""
+    """The result of a durability check.
+
+    Attributes:
+        acked: The number of slots with an acknowledged write.
+        lost: How many of those are missing or hold an older number.
+        examples: Descriptions of the first few losses.
+    """
 
     acked: int
     lost: int
@@ -23,7 +29,7 @@ class AckedCount(msgspec.Struct, frozen=True):
     first_lost: tuple[str, int, int | None] | None = None  # key, acknowledged value, present value
 
 
-def count_acked(promised: Mapping[str, int], found: Mapping[str, int | None]) -> AckedCount:
+def count_acked(acknowledged: Mapping[str, int], found: Mapping[str, int | None]) -> AckedCount:
     """Compare each slot's last acknowledged number with the number that a later linearizable scan found.
 
     A slot that is absent from `found`, or None there, is empty. Slots without an acknowledged write are ignored.
@@ -31,12 +37,12 @@ def count_acked(promised: Mapping[str, int], found: Mapping[str, int | None]) ->
     examples: list[str] = []
     lost = 0
     first_lost = None
-    for slot, sequence in promised.items():
-        held = found.get(slot)
-        if held is not None and held >= sequence:
+    for slot, sequence in acknowledged.items():
+        present = found.get(slot)
+        if present is not None and present >= sequence:
             continue
         lost += 1
-        first_lost = first_lost or (slot, sequence, held)
+        first_lost = first_lost or (slot, sequence, present)
         if len(examples) < EXAMPLES_MAX:
-            examples.append(f"{slot}: {sequence} was acknowledged, found {'nothing' if held is None else held}")
-    return AckedCount(len(promised), lost, tuple(examples), first_lost)
+            examples.append(f"{slot}: {sequence} was acknowledged, found {'nothing' if present is None else present}")
+    return AckedCount(len(acknowledged), lost, tuple(examples), first_lost)

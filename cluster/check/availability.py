@@ -60,6 +60,7 @@ class GapMeter:
         self._outages: list[Outage] = []
 
     def feed(self, line: HistoryLine) -> None:
+        """Process the next record, ending the current gap at an `ok` or after an idle period."""
         before_us = self._last_us
         self._last_us = line.at_us
         if line.kind == "invoke":

@@ -29,20 +29,20 @@ class Burst:
     """
 
     def __init__(
-        self, starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
+        self, starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
     ) -> None:
         self._starts = list(starts)
         self._effort = effort
         self._ops = list(pending)
         begun = dict.fromkeys(pending, -1)
         self._returned_at = dict.fromkeys(pending, NEVER)
-        for at, (kind, op) in enumerate(happenings):
+        for at, (kind, op) in enumerate(events):
             if kind == "invoke":
                 self._ops.append(op)
                 begun[op], self._returned_at[op] = at, NEVER
             elif kind == "ok":
                 self._returned_at[op] = at
-        failed = {op for kind, op in happenings if kind == "fail"}
+        failed = {op for kind, op in events if kind == "fail"}
         # A read without a result constrains nothing, and a failed operation cannot take effect.
         self._ops = [op for op in self._ops if op not in failed and (op.f != "read" or self._returned_at[op] != NEVER)]
         self._bit = {op: 1 << number for number, op in enumerate(self._ops)}
@@ -68,11 +68,11 @@ class Burst:
         if not self._all_written(starts):
             return False
         search = Search(self, starts)
-        answer = search.advance(BUDGET_STEPS)
+        result = search.advance(BUDGET_STEPS)
         self._effort.steps += search.steps
-        if answer is None:
+        if result is None:
             raise SearchLimitExceeded(f"a burst of concurrent operations needs more than {BUDGET_STEPS} search steps")
-        return answer
+        return result
 
     def normalize(self, node: Node) -> Node:
         """Linearize every eligible read of the current value. This never rules out a linearization."""
@@ -93,12 +93,12 @@ class Burst:
     def _all_written(self, starts: list[Node]) -> bool:
         """Return whether every value that must still be observed is available. Most violations fail this test."""
         values = {state for _, state, _ in starts} | {op.value for op in self._ops if op.f != "read"}
-        settled = 0  # linearized in some start configuration, so the values they observed may be gone
+        already_linearized = 0  # linearized in some start configuration, so the values they observed may be gone
         for done, _, _ in starts:
-            settled |= done
+            already_linearized |= done
         for op in self._ops:
             seen = op.value if op.f == "read" else op.expect
-            if op.f != "write" and self._required_mask & ~settled & self._bit[op] and seen not in values:
+            if op.f != "write" and self._required_mask & ~already_linearized & self._bit[op] and seen not in values:
                 return False
         return True
 
@@ -107,11 +107,11 @@ class Burst:
         state, done, maybe_hidden = config
         if any(op.f != "read" and done & op.bit for op in self._failed_pending):
             return None
-        here = {op.bit: self._bit[op] for op in self._pending}
+        new_bits = {op.bit: self._bit[op] for op in self._pending}
         return (
-            sum(bit for old, bit in here.items() if done & old),
+            sum(bit for old, bit in new_bits.items() if done & old),
             state,
-            sum(bit for old, bit in here.items() if maybe_hidden & old),
+            sum(bit for old, bit in new_bits.items() if maybe_hidden & old),
         )
 
     def _next_completion(self, done: int) -> int:
@@ -160,27 +160,27 @@ class Burst:
                     wanted.add(op.value if op.f == "read" else op.expect)
                 else:
                     optional.append(op)
-        growing = True
-        while growing:
+        changed = True
+        while changed:
             useful = {op.expect for op in optional if op.value in wanted} - wanted
             wanted |= useful
-            growing = bool(useful)
+            changed = bool(useful)
         return wanted
 
     def _with_hidden_write(self, done: int, state: Value, maybe_hidden: int, op: Op, bit: int) -> Node:
-        taken = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
-        return done | taken, state, maybe_hidden & ~taken
+        linearized = bit | (self._pending_reads_of.get(op.value, 0) & maybe_hidden)
+        return done | linearized, state, maybe_hidden & ~linearized
 
 
 def is_burst_linearizable(
-    starts: Iterable[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
+    starts: Iterable[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
 ) -> bool:
     """Return whether the burst is linearizable from one of `starts`. Raise `SearchLimitExceeded`."""
-    return Burst(starts, pending, happenings, effort).is_linearizable()
+    return Burst(starts, pending, events, effort).is_linearizable()
 
 
 def find_first_violation(
-    starts: Sequence[Config], pending: Sequence[Op], happenings: Sequence[HistoryEvent], effort: StepCounter
+    starts: Sequence[Config], pending: Sequence[Op], events: Sequence[HistoryEvent], effort: StepCounter
 ) -> int:
     """Return the index of the event that ends the shortest non-linearizable prefix.
 
@@ -188,7 +188,7 @@ def find_first_violation(
     """
     return (
         find_shortest_failing_prefix(
-            len(happenings), lambda length: is_burst_linearizable(starts, pending, happenings[:length], effort)
+            len(events), lambda length: is_burst_linearizable(starts, pending, events[:length], effort)
         )
         - 1
     )

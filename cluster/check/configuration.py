@@ -17,13 +17,14 @@ def is_dominated(config: Config, others: list[DominanceMasks]) -> bool:
     """Return whether one of `others`, which have the same state, allows every continuation that `config` allows."""
     _, done, maybe_hidden = config
     undone = ~done
-    for spent, lacking, choices in others:  # noqa: SIM110 - a generator takes a tenth longer
-        if not (spent & undone or lacking & done or choices & maybe_hidden):
+    for required_done, forbidden_done, forbidden_hidden in others:  # `any` with a generator is 10 % slower
+        if not (required_done & undone or forbidden_done & done or forbidden_hidden & maybe_hidden):
             return True
     return False
 
 
 def without_operation(config: Config, bit: int) -> Config:
+    """Return `config` with the operation's bit cleared in both masks."""
     return config[0], config[1] & ~bit, config[2] & ~bit
 
 
@@ -47,11 +48,12 @@ def canonicalize(config: Config, equals: int) -> Config:
     return state, done, maybe_hidden
 
 
-def _with_bits_swapped(mask: int, one: int, other: int) -> int:
-    return mask ^ (one | other) if bool(mask & one) != bool(mask & other) else mask
+def _with_bits_swapped(mask: int, first_bit: int, second_bit: int) -> int:
+    return mask ^ (first_bit | second_bit) if bool(mask & first_bit) != bool(mask & second_bit) else mask
 
 
 def split_bits(mask: int) -> list[int]:
+    """Return each set bit of `mask` as its own mask, lowest first."""
     bits: list[int] = []
     while mask:
         low = mask & -mask

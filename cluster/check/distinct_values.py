@@ -75,10 +75,10 @@ def _operations_with_effect(
 ) -> list[Operation] | None:
     """Return the mutations that succeeded or whose value was observed; None if an observed value was never written."""
     effective = [o for o in writers.values() if o.outcome == "ok"]
-    met = [*reads, *(o.expect for o in effective if o.f == "cas")]
+    observed_values = [*reads, *(o.expect for o in effective if o.f == "cas")]
     added: set[State] = set()
-    while met:
-        value = met.pop()
+    while observed_values:
+        value = observed_values.pop()
         if value == start:
             continue
         writer = writers.get(value)
@@ -88,7 +88,7 @@ def _operations_with_effect(
             added.add(value)
             effective.append(writer)
             if writer.f == "cas":
-                met.append(writer.expect)
+                observed_values.append(writer.expect)
     return effective
 
 
@@ -106,13 +106,13 @@ def _joined_in_order(spans: Iterable[Span]) -> Span | None:
 def _can_be_ordered(blocks: Iterable[Span]) -> bool:
     """Return whether no two blocks must each precede the other."""
     # A conflict needs a block in which one operation returned before another was invoked.
-    long = sorted(block for block in blocks if block[0] < block[1])
-    if any(after[0] < before[1] for before, after in pairwise(long)):
+    spanning = sorted(block for block in blocks if block[0] < block[1])
+    if any(after[0] < before[1] for before, after in pairwise(spanning)):
         return False
-    returns = [returned for returned, _ in long]
+    returns = [returned for returned, _ in spanning]
     for returned, begun in blocks:
         if returned >= begun:
             at = bisect_left(returns, begun) - 1
-            if at >= 0 and returned < long[at][1]:
+            if at >= 0 and returned < spanning[at][1]:
                 return False
     return True

@@ -42,46 +42,46 @@ class Excerpt(msgspec.Struct, frozen=True):
     left_out: int = 0
 
 
-def build_excerpt(known: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
-    """Return the history from index `first` on, plus the mutations pending then. `known` is in invocation order."""
+def build_excerpt(history: Sequence[Operation], first: int, starts: tuple[State, ...] | None) -> Excerpt:
+    """Return the history from index `first` on, plus the mutations pending then. `history` is in invocation order."""
     if first <= 0:
-        return Excerpt(tuple(o for o in known if o.constrains), starts)
-    begun = known[first].begun
-    recent = [o for o in known[first:] if o.constrains]
-    open_ = [o for o in known[:first] if o.ended > begun and o.f != "read" and o.constrains]
-    indeterminate = [o for o in open_ if o.ended == NEVER]
-    needed = _useful_unknowns(indeterminate, [*recent, *(o for o in open_ if o.ended != NEVER)])
-    kept = [_with_unknown_outcome(o) for o in open_ if o.ended != NEVER or o in needed]
+        return Excerpt(tuple(o for o in history if o.constrains), starts)
+    begun = history[first].begun
+    recent = [o for o in history[first:] if o.constrains]
+    pending = [o for o in history[:first] if o.ended > begun and o.f != "read" and o.constrains]
+    indeterminate = [o for o in pending if o.ended == NEVER]
+    needed = _useful_unknowns(indeterminate, [*recent, *(o for o in pending if o.ended != NEVER)])
+    kept = [_with_unknown_outcome(o) for o in pending if o.ended != NEVER or o in needed]
     return Excerpt((*kept, *recent), None, len(indeterminate) - len(needed))
 
 
-def drop_older_operations(known: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
+def drop_older_operations(history: Sequence[Operation], first: int) -> tuple[list[Operation], int]:
     """Drop the operations that completed long before index `first`. Return the rest and the number dropped."""
     begin = first - _NEARBY
     if begin <= 0:
-        return list(known), 0
-    older = [_with_unknown_outcome(o) for o in known[:begin] if o.ended > known[begin].begun]
-    return [*older, *known[begin:]], begin - len(older)
+        return list(history), 0
+    older = [_with_unknown_outcome(o) for o in history[:begin] if o.ended > history[begin].begun]
+    return [*older, *history[begin:]], begin - len(older)
 
 
 def _with_unknown_outcome(operation: Operation) -> Operation:
     """Return an indeterminate copy of the operation."""
-    unsure = copy(operation)
-    unsure.ended = NEVER
-    unsure.outcome = operation.outcome and "info"
-    return unsure
+    indeterminate = copy(operation)
+    indeterminate.ended = NEVER
+    indeterminate.outcome = operation.outcome and "info"
+    return indeterminate
 
 
 def _useful_unknowns(indeterminate: Sequence[Operation], recent: Sequence[Operation]) -> set[Operation]:
     """Return the indeterminate operations that `recent` may have observed, directly or through a CAS chain."""
     wanted = {observed_value(o) for o in recent if o.f in ("read", "cas")}
     found: set[Operation] = set()
-    growing = True
-    while growing:
+    changed = True
+    while changed:
         more = [o for o in indeterminate if o not in found and may_have_produced(o, wanted)]
         found.update(more)
         wanted |= {o.expect for o in more if o.f == "cas"}
-        growing = bool(more)
+        changed = bool(more)
     return found
 
 
@@ -91,7 +91,7 @@ def observed_value(operation: Operation) -> State:
 
 
 def may_have_produced(operation: Operation, values: set[State]) -> bool:
-    """Return whether a mutation may have contributed to one of `reachable_values`. There are no false negatives."""
+    """Return whether a mutation may have contributed to one of `values`. There are no false negatives."""
     if operation.f == "append":
         return any(may_contribute_to(operation, value or "") for value in values)
     return operation.value in values
@@ -119,11 +119,11 @@ class BudgetedChecker:
             starts = infer_initial_values(part.operations, part=True) if part.starts is None else part.starts
             # With many indeterminate operations, searching for one linearization beats tracking all configurations.
             if not self.grows and sum(o.ended == NEVER for o in part.operations) <= _INDETERMINATE_MAX:
-                quick = RegisterChecker(part.operations, starts)
-                quick.run_to_completion()
-                self.steps_left -= quick.steps // 10
-                if quick.state != UNKNOWN:
-                    return quick.state == OK
+                register_checker = RegisterChecker(part.operations, starts)
+                register_checker.run_to_completion()
+                self.steps_left -= register_checker.steps // 10
+                if register_checker.state != UNKNOWN:
+                    return register_checker.state == OK
             return self._search_linearization(LinearizationGraph(part.operations), starts)
         except SearchLimitExceeded:
             return None
@@ -134,45 +134,47 @@ class BudgetedChecker:
             return [], []
         self.steps_left -= len(part.operations)
         try:
-            tour = ReachableStates(part.operations)
+            traversal = ReachableStates(part.operations)
             self._search_linearization(
-                tour, _possible_first_states(part.operations) if part.starts is None else part.starts
+                traversal, _possible_first_states(part.operations) if part.starts is None else part.starts
             )
         except SearchLimitExceeded:
             return [], []
-        return [value for value in tour.states if value != UNSEEN], [value for value in tour.last if value != UNSEEN]
+        return [value for value in traversal.states if value != UNSEEN], [
+            value for value in traversal.last if value != UNSEEN
+        ]
 
-    def _search_linearization(self, orders: LinearizationGraph, starts: Sequence[State]) -> bool | None:
-        trial = LinearizationSearch(orders, starts[0], starts[1:])
-        answer = trial.advance(max(1, min(_CHECK_STEPS, self.steps_left)))
-        self.steps_left -= trial.steps
-        return answer
+    def _search_linearization(self, graph: LinearizationGraph, starts: Sequence[State]) -> bool | None:
+        search = LinearizationSearch(graph, starts[0], starts[1:])
+        result = search.advance(max(1, min(_CHECK_STEPS, self.steps_left)))
+        self.steps_left -= search.steps
+        return result
 
 
 # ---- short proofs ---------------------------------------------------------------------------------------------------
 
 
-def prove_stale_read(known: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
+def prove_stale_read(history: Sequence[Operation], at: int, starts: tuple[State, ...] | None) -> Excerpt | None:
     """Try to prove the most common violation: operation `at` missed a mutation that completed before it started."""
-    culprit = known[at]
-    for change in _earlier_changes(known, at):
-        part = build_excerpt(known, change, starts)
-        few = drop_unobserved(
-            part.operations, [o for o in part.operations if o is not known[change]], culprit, grows=False
+    culprit = history[at]
+    for change in _earlier_changes(history, at):
+        part = build_excerpt(history, change, starts)
+        reduced = drop_unobserved(
+            part.operations, [o for o in part.operations if o is not history[change]], culprit, grows=False
         )
-        found = Excerpt(tuple(few), part.starts)
+        found = Excerpt(tuple(reduced), part.starts)
         if BudgetedChecker(grows=False).is_linearizable(found) is False:
             return found
     return None
 
 
-def _earlier_changes(known: Sequence[Operation], at: int) -> list[int]:
+def _earlier_changes(history: Sequence[Operation], at: int) -> list[int]:
     """Return the indexes of the last successful mutations that completed before operation `at` was invoked."""
     found: list[int] = []
-    for place in range(at - 1, -1, -1):
-        operation = known[place]
-        if operation.f != "read" and operation.outcome == "ok" and operation.ended < known[at].begun:
-            found.append(place)
+    for index in range(at - 1, -1, -1):
+        operation = history[index]
+        if operation.f != "read" and operation.outcome == "ok" and operation.ended < history[at].begun:
+            found.append(index)
             if len(found) == _OVERLOOKED_CHANGES_MAX:
                 break
     return found
@@ -182,11 +184,11 @@ def drop_unobserved(
     kept: Sequence[Operation], left_out: Iterable[Operation], culprit: Operation, grows: bool
 ) -> list[Operation]:
     """Remove `left_out` from `kept`, except for the culprit and mutations that a remaining operation may observe."""
-    gone = {o for o in left_out if o is not culprit}
+    removed = {o for o in left_out if o is not culprit}
     while True:
-        values = {observed_value(o) for o in kept if o not in gone and o.f in ("read", "cas")}
+        values = {observed_value(o) for o in kept if o not in removed and o.f in ("read", "cas")}
         texts: set[State] = {quoted_content(value) for value in values} if grows else values
-        back = {o for o in gone if o.f != "read" and may_have_produced(o, texts)}
-        if not back:
-            return [o for o in kept if o not in gone]
-        gone -= back
+        restored = {o for o in removed if o.f != "read" and may_have_produced(o, texts)}
+        if not restored:
+            return [o for o in kept if o not in removed]
+        removed -= restored

@@ -44,7 +44,7 @@ _PREFIX_STEPS = 2_000
 _WHOLE_MAX = 1_000
 _EXCERPT = 25
 _PLACES_MAX = 100
-_STUCK_TURNS = 20
+_STUCK_TURNS = 20  # slices without progress before an excerpt is checked instead
 # Steps per operation that even an easy search takes. They do not count against the limit.
 _EASY_STEPS = 2
 
@@ -114,17 +114,17 @@ class KeyChecker:
             self.explaining = self.starts[:1]
             self.steps = len(operations)
         self._register_checker = None if grows or self.state else RegisterChecker(operations, starts)
-        self._orders: LinearizationGraph | None = None
+        self._graph: LinearizationGraph | None = None
         self._search: LinearizationSearch | None = None
-        self._untried_first_values = list(starts)
+        self._untried_initial_values = list(starts)
         self._unwritten_read_at = NEVER  # position of the first read of a value that was never written
         self._stuck_at = -1  # position of the completion that the search has not passed yet
-        self._stuck_turns = 0
+        self._stuck_slices = 0
 
     @property
     def searched(self) -> bool:
         """Whether the depth-first search has started."""
-        return self._orders is not None
+        return self._graph is not None
 
     @property
     def operations_checked(self) -> int:
@@ -132,8 +132,9 @@ class KeyChecker:
         return len(self.operations) if self.state or self._register_checker is None else self._register_checker.returned
 
     def advance(self, steps: int) -> None:
+        """Continue the check for about `steps` steps."""
         if self._register_checker is None:
-            self._search_order(steps)
+            self._continue_search(steps)
             return
         before = self._register_checker.steps
         self._register_checker.advance(steps)
@@ -158,42 +159,42 @@ class KeyChecker:
         if self._unwritten_read_at < NEVER:
             self.state = VIOLATED
             self.place = self._unwritten_read_at
-        self._orders = self._search = None
+        self._graph = self._search = None
 
-    def _search_order(self, steps: int) -> None:
+    def _continue_search(self, steps: int) -> None:
         """Continue the depth-first search, trying one initial value after another."""
         try:
-            orders = self._orders = self._orders or self._orders_to_search()
-        except SearchLimitExceeded as hard:
-            self.give_up(str(hard))
+            graph = self._graph = self._graph or self._build_graph()
+        except SearchLimitExceeded as limit_error:
+            self.give_up(str(limit_error))
             return
-        search = self._search = self._search or LinearizationSearch(orders, self._untried_first_values.pop(0))
+        search = self._search = self._search or LinearizationSearch(graph, self._untried_initial_values.pop(0))
         before = search.steps
-        explained = search.advance(steps)
+        is_linearizable = search.advance(steps)
         self.steps += search.steps - before
-        if explained is None:
+        if is_linearizable is None:
             self._try_excerpt_when_stuck(search.stuck)
             return
         self._search = None
-        if explained:
+        if is_linearizable:
             self.explaining += (search.start,)
-        if explained and self._unwritten_read_at < NEVER:
+        if is_linearizable and self._unwritten_read_at < NEVER:
             self.state = VIOLATED
             self.place = self._unwritten_read_at
-        elif self.explaining[:1] == self.starts[:1] or (self.explaining and not self._untried_first_values):
+        elif self.explaining[:1] == self.starts[:1] or (self.explaining and not self._untried_initial_values):
             self.state = OK
-        elif not self._untried_first_values:
+        elif not self._untried_initial_values:
             self.state = VIOLATED
             self.place = self._find_first_violation(search.stuck)
-        self._orders = None if self.state else orders
+        self._graph = None if self.state else graph
 
     def _try_excerpt_when_stuck(self, stuck: int) -> None:
         """Try to prove a violation on an excerpt once the search has been stuck for `_STUCK_TURNS` slices."""
         if stuck != self._stuck_at:
             self._stuck_at = stuck
-            self._stuck_turns = 0
-        self._stuck_turns += 1
-        if self._stuck_turns == _STUCK_TURNS:
+            self._stuck_slices = 0
+        self._stuck_slices += 1
+        if self._stuck_slices == _STUCK_TURNS:
             self._seek_violation_near(stuck)
 
     def _seek_violation_near(self, stuck: int) -> None:
@@ -204,25 +205,25 @@ class KeyChecker:
             if place:
                 self.state = VIOLATED
                 self.place = place
-                self._orders = self._search = None
+                self._graph = self._search = None
 
-    def _orders_to_search(self) -> LinearizationGraph:
+    def _build_graph(self) -> LinearizationGraph:
         """Build the state graph. If an unwritten value was read, cover only the prefix before that read."""
         found = find_unwritten_read(self.operations, self.starts)
         self._unwritten_read_at = found.ended if found else NEVER
         return LinearizationGraph(history_prefix(self.operations, self._unwritten_read_at - 1))
 
-    def _find_first_violation(self, certain: int) -> int:
+    def _find_first_violation(self, reached: int) -> int:
         """Return the position that ends the shortest non-linearizable prefix.
 
-        The search of the whole history reached position `certain`. A prefix may get further, because operations that
+        The search of the whole history reached position `reached`. A prefix may get further, because operations that
         complete after it are still pending there.
         """
         ends = {o.ended for o in self.operations if o.outcome in ("ok", "fail")}
-        places = sorted(place for place in ends if certain <= place < min(self._unwritten_read_at, NEVER))
+        places = sorted(place for place in ends if reached <= place < min(self._unwritten_read_at, NEVER))
         if len(self.operations) > _WHOLE_MAX:
             # If the excerpts are inconclusive, report the completion that the search could not pass.
-            return self._first_violation_near(certain, places[:_PLACES_MAX]) or certain
+            return self._first_violation_near(reached, places[:_PLACES_MAX]) or reached
 
         def explained(length: int) -> bool:
             return _is_prefix_linearizable(self.operations, places[length - 1], self.starts) is not False
@@ -232,18 +233,18 @@ class KeyChecker:
             reach = 2 * reach + 1
         return places[find_shortest_failing_prefix(min(reach, len(places)), explained) - 1]
 
-    def _first_violation_near(self, certain: int, places: Sequence[int]) -> int:
-        """Return the first of `places` at which an excerpt around `certain` proves a violation, or 0."""
-        at = bisect_left(self.operations, certain, key=lambda o: o.begun)
+    def _first_violation_near(self, reached: int, places: Sequence[int]) -> int:
+        """Return the first of `places` at which an excerpt around `reached` proves a violation, or 0."""
+        at = bisect_left(self.operations, reached, key=lambda o: o.begun)
         near, skipped = drop_older_operations(self.operations[: at + _PLACES_MAX], at)
         starts = None if skipped else self.starts
         checker = BudgetedChecker(self.grows)
         for place in places:
-            known = history_prefix(near, place)
-            last = next((n for n, o in enumerate(known) if o.ended == place), -1)
-            if not self.grows and last >= 0 and prove_stale_read(known, last, starts):
+            prefix = history_prefix(near, place)
+            last = next((n for n, o in enumerate(prefix) if o.ended == place), -1)
+            if not self.grows and last >= 0 and prove_stale_read(prefix, last, starts):
                 return place
-            if checker.is_linearizable(build_excerpt(known, len(known) - _EXCERPT, starts)) is False:
+            if checker.is_linearizable(build_excerpt(prefix, len(prefix) - _EXCERPT, starts)) is False:
                 return place
         return 0
 
@@ -251,10 +252,10 @@ class KeyChecker:
 def _is_prefix_linearizable(operations: Sequence[Operation], place: int, starts: Sequence[State]) -> bool | None:
     """Return whether the history up to position `place` is linearizable, or None if a limit was reached."""
     try:
-        orders = LinearizationGraph(history_prefix(operations, place))
+        graph = LinearizationGraph(history_prefix(operations, place))
     except SearchLimitExceeded:
         return None
-    return LinearizationSearch(orders, starts[0], starts[1:]).advance(_PREFIX_STEPS)
+    return LinearizationSearch(graph, starts[0], starts[1:]).advance(_PREFIX_STEPS)
 
 
 def check_history(
@@ -272,8 +273,8 @@ def check_history(
     """
     reject_mixed_spellings(operations.by_key)
     key_checks = [
-        _build_key_checker(key, own, operations.model, None if key in operations.emptied else initial)
-        for key, own in operations.by_key.items()
+        _build_key_checker(key, key_operations, operations.model, None if key in operations.emptied else initial)
+        for key, key_operations in operations.by_key.items()
     ]
     spent = _run_round_robin(
         key_checks, steps_max, lambda: any(key_check.state == VIOLATED for key_check in key_checks), tell
@@ -314,32 +315,32 @@ def _build_key_checker(key: str, operations: Sequence[Operation], model: str, in
         return KeyChecker(key, operations, grows, (normalize_initial_value(initial, operations, model),))
     try:
         return KeyChecker(key, operations, grows, infer_initial_values(operations))
-    except SearchLimitExceeded as hard:
+    except SearchLimitExceeded as limit_error:
         key_check = KeyChecker(key, operations, grows)
-        key_check.why_unproven = str(hard)
+        key_check.why_unproven = str(limit_error)
         return key_check
 
 
 def _run_round_robin(
-    key_checks: list[KeyChecker], steps_max: int, decided: Callable[[], bool], tell: Progress | None = None
+    key_checks: list[KeyChecker], steps_max: int, has_violation: Callable[[], bool], on_progress: Progress | None = None
 ) -> int:
     """Advance the keys round-robin until all are decided or the step limit is reached. Return the total steps."""
     waiting = deque(key_check for key_check in key_checks if not key_check.state)
     spent = 0
-    operations_judged = sum(key_check.operations_checked for key_check in key_checks if key_check.state)
+    operations_checked = sum(key_check.operations_checked for key_check in key_checks if key_check.state)
     limit = steps_max + _EASY_STEPS * sum(len(key_check.operations) for key_check in key_checks)
     while waiting:
         key_check = waiting.popleft()
         before = key_check.steps
         checked_before = key_check.operations_checked
-        if key_check.searched and decided():
+        if key_check.searched and has_violation():
             key_check.give_up("search stopped after a violation was found on another key")
             continue
         key_check.advance(SLICE_STEPS)
         spent += key_check.steps - before if key_check.patient else 0
-        operations_judged += key_check.operations_checked - checked_before
-        if tell is not None:
-            tell(operations_judged, spent)
+        operations_checked += key_check.operations_checked - checked_before
+        if on_progress is not None:
+            on_progress(operations_checked, spent)
         if not key_check.state and key_check.patient and spent >= limit:
             key_check.give_up(f"search limit of {steps_max} steps reached")
         elif not key_check.state:

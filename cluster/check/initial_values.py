@@ -40,14 +40,14 @@ def parse_initial_value(text: str) -> State:
 def normalize_initial_value(value: State, operations: Sequence[Operation], model: str) -> State:
     """Normalize a stated initial value as `models.normalize_values` does for operations. Raise `UsageError`."""
     if any(o.f == "append" for o in operations):
-        like = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
-        if value is not None and value[0] != like[0]:
-            what = "a list" if like[0] == "[" else "text"
+        example = next((v for o in operations for v in (o.value, o.expect) if v is not None), '"')
+        if value is not None and value[0] != example[0]:
+            expected_type = "a list" if example[0] == "[" else "text"
             key = operations[0].key or "the key"
-            raise UsageError(f"the initial value {value} is not {what}, which the appends to {key} require")
+            raise UsageError(f"the initial value {value} is not {expected_type}, which the appends to {key} require")
         return None if value in EMPTY else value
-    meant = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
-    return None if model == "kv" and value == '""' and not meant else value
+    writes_empty_string = any(o.f in ("write", "cas") and o.value == '""' for o in operations)
+    return None if model == "kv" and value == '""' and not writes_empty_string else value
 
 
 def infer_initial_values(operations: Sequence[Operation], part: bool = False) -> tuple[State, ...]:
@@ -55,11 +55,11 @@ def infer_initial_values(operations: Sequence[Operation], part: bool = False) ->
 
     Set `part` for an excerpt of a longer history: values of failed writes then remain candidates.
     """
-    grows = any(o.f == "append" for o in operations)
+    has_appends = any(o.f == "append" for o in operations)
     found: dict[State, None] = {None: None}
     for observer in _early_observations(operations):
-        seen = _observed_value(observer)
-        for value in _values_before_appends(seen, observer.ended, operations) if grows else (seen,):
+        observed = _observed_value(observer)
+        for value in _values_before_appends(observed, observer.ended, operations) if has_appends else (observed,):
             if value not in found and (part or not _comes_from_failed_write(value, operations)):
                 found[value] = None
             if len(found) > INITIAL_VALUES_MAX:
@@ -89,26 +89,26 @@ def _observed_value(operation: Operation) -> State:
     return operation.value if operation.f == "read" else operation.expect
 
 
-def _values_before_appends(seen: State, before: int, operations: Sequence[Operation]) -> Iterator[State]:
-    """Yield the prefixes that appends invoked before position `before` can extend to `seen`, starting with `seen`."""
+def _values_before_appends(observed: State, before: int, operations: Sequence[Operation]) -> Iterator[State]:
+    """Yield the prefixes that appends invoked before position `before` can extend to `observed`, itself first."""
     pieces = {quoted_content(o.value) for o in operations if o.f == "append" and o.begun < before} - {""}
-    text = quoted_content(seen)
+    text = quoted_content(observed)
     left = [len(text)]
     reached = {len(text)}
     while left:
         at = left.pop(0)
-        yield _value_with_content(text[:at], seen)
+        yield _value_with_content(text[:at], observed)
         for length in sorted({len(piece) for piece in pieces if text.endswith(piece, 0, at)}):
             if at - length not in reached:
                 reached.add(at - length)
                 left.append(at - length)
 
 
-def _value_with_content(text: str, like: State) -> State:
-    """Return the state whose `quoted_content` is `text`, of the same type as `like`."""
-    if not text or like is None:
+def _value_with_content(text: str, example: State) -> State:
+    """Return the state whose `quoted_content` is `text`, of the same type as `example`."""
+    if not text or example is None:
         return None
-    return f"[{text[:-1]}]" if like[0] == "[" else f'"{text}"'
+    return f"[{text[:-1]}]" if example[0] == "[" else f'"{text}"'
 
 
 def _comes_from_failed_write(value: State, operations: Sequence[Operation]) -> bool:

@@ -38,16 +38,16 @@ class KeyLayout(msgspec.Struct, frozen=True):
             if self.named and entry.key is None:
                 raise Malformed(entry.line, f"{entry.f} has no key, but the operation on line {self.named} has one")
             return entry.key, entry.value
-        return _key_and_value(entry) or self._refuse_unpaired(entry)
+        return _key_and_value(entry) or self._reject_unpaired(entry)
 
     def split_completion(self, entry: HistoryEntry, f: str) -> tuple[Any, Any]:
         """Return the key (None if not repeated) and the value of an `ok` completion. Raise `Malformed`."""
         parts = _key_and_value(entry) if self.paired else None
         if parts is None and self.paired and f == "read" and type(entry.value) is tuple:
-            self._refuse_unpaired(entry)
+            self._reject_unpaired(entry)
         return parts or (entry.key, entry.value)
 
-    def _refuse_unpaired(self, entry: HistoryEntry) -> NoReturn:
+    def _reject_unpaired(self, entry: HistoryEntry) -> NoReturn:
         raise Malformed(
             entry.line,
             f"value {edn_text(entry.value)[:40]} is not a [key value] pair, unlike the value on line {self.paired}",
@@ -56,8 +56,8 @@ class KeyLayout(msgspec.Struct, frozen=True):
 
 def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[str, str]) -> KeyLayout:
     """Detect the key layout from the invocations. `operation_kinds` maps operation names to model functions."""
-    named = paired = certain = 0
-    every = True
+    named = paired = unambiguous_line = 0
+    all_paired = True
     for entry in entries:
         if entry.kind != "invoke":
             continue
@@ -69,13 +69,13 @@ def detect_key_layout(entries: Iterable[HistoryEntry], operation_kinds: Mapping[
             or entry.key is not None
             or not is_key_value_pair(value, operation_kinds.get(entry.f, ""))
         ):
-            every = False
+            all_paired = False
             continue
         paired = paired or entry.line
         if len(value) == 3 or (value[1] is None and operation_kinds[entry.f] == "read"):
-            certain = certain or entry.line
-    if certain or (every and paired):
-        return KeyLayout(paired=certain or paired)
+            unambiguous_line = unambiguous_line or entry.line
+    if unambiguous_line or (all_paired and paired):
+        return KeyLayout(paired=unambiguous_line or paired)
     return KeyLayout(named=named)
 
 

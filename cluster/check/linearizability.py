@@ -32,7 +32,14 @@ VIOLATIONS_MAX = 16
 
 
 class KeyHistory:
-    """The checker state of one key: buffered records, possible configurations and recent operations for a witness."""
+    """The checker state of one key: buffered records, possible configurations and recent operations for a witness.
+
+    Attributes:
+        space: The configurations that the history checked so far allows.
+        effort: The search steps spent on this key.
+        state: "ok", "violated" or "unknown". `reason` explains the last two.
+        checked: The number of completions checked.
+    """
 
     __slots__ = (
         *("bounds", "burst", "checked", "effort", "journal", "key", "left_out"),
@@ -61,6 +68,7 @@ class KeyHistory:
         return not self.waiting and not self.open and self.space.certain
 
     def give_up(self, reason: str) -> None:
+        """Stop checking this key and mark its result unknown."""
         self.state = UNKNOWN
         self.reason = reason
         self._release_memory()
@@ -70,7 +78,7 @@ class KeyHistory:
         if line.kind == "invoke":
             op = _invoked_operation(line)
             if line.process in self.open:
-                self.give_up(f"process {line.process} has two operations open on {self.key}")
+                self.give_up(f"process {line.process} has two pending operations on {self.key}")
                 return None
             self.open[line.process] = op
         else:
@@ -132,12 +140,12 @@ class KeyHistory:
                 waiting.popleft()
                 continue
             try:
-                explained = self._apply_event(kind, op)
+                is_linearizable = self._apply_event(kind, op)
             except SearchLimitExceeded:
                 self.burst = True
                 return self._advance_burst(final)
             waiting.popleft()
-            if not explained:
+            if not is_linearizable:
                 return self._record_violation(op)
         return None
 
@@ -152,11 +160,11 @@ class KeyHistory:
             return True
         if op.f == "read" and kind != "ok":
             return True
-        explained = True
+        is_linearizable = True
         if kind == "ok":
-            explained = self.space.ok(op)
+            is_linearizable = self.space.ok(op)
         elif kind == "fail":
-            explained = self.space.fail(op)
+            is_linearizable = self.space.fail(op)
         else:
             self.space.info(op)
         op.judged = True
@@ -164,7 +172,7 @@ class KeyHistory:
         if self.space.certain:
             self.left_out += len(self.journal)
             self.journal.clear()
-        return explained
+        return is_linearizable
 
     def _add_to_journal(self, op: Op) -> None:
         if len(self.journal) == WITNESS_OPS_MAX:
@@ -174,6 +182,7 @@ class KeyHistory:
     # ---- bursts -----------------------------------------------------------------------------------------------------
 
     def _advance_burst(self, final: bool) -> Violation | None:
+        """Search the buffered records for a linearization once nothing is pending, or at the end of the history."""
         if len(self.waiting) > self.bounds.waiting:
             self.give_up(f"too many concurrent operations on {self.key}")
             return None
@@ -190,8 +199,8 @@ class KeyHistory:
                 self._after_burst(final)
                 return None
             at = find_first_violation(starts, pending, events, self.effort)
-        except SearchLimitExceeded as hard:
-            self.give_up(f"{self.key}: {hard}")
+        except SearchLimitExceeded as limit_error:
+            self.give_up(f"{self.key}: {limit_error}")
             return None
         for kind, op in events[: at + 1]:
             if kind == "invoke":
@@ -230,8 +239,8 @@ class KeyHistory:
             self.violated_us = op.returned_us
             self.give_up(f"{self.key}: cannot check linearizability: too many operations have unknown outcomes")
             return None
-        words = _operation_text(op)
-        evidence = f"{self.key}: no linearizable order exists for {words} at {op.node or '?'}"
+        description = _operation_text(op)
+        evidence = f"{self.key}: no linearizable order exists for {description} at {op.node or '?'}"
         earlier = [f"({self.left_out} earlier operations on {self.key})"] if self.left_out else []
         witness = (*earlier, *(_witness_line(entry, entry is op) for entry in self.journal))
         self.state = VIOLATED

@@ -51,7 +51,7 @@ class LinearizationGraph:
         self.returned = sorted((o for o in operations if o.outcome == "ok"), key=lambda o: o.ended)
         self.indeterminate = [o for o in operations if o.constrains and o.ended == NEVER]
         self.furthest = self._parts_examined = 0
-        self._grows = any(o.f == "append" for o in operations)
+        self._has_appends = any(o.f == "append" for o in operations)
         self._observing_operations = [n for n, o in enumerate(self.returned) if o.f in ("read", "cas")]
         self._observed = self._observations()
         self._texts = sorted(self._observed)
@@ -70,19 +70,19 @@ class LinearizationGraph:
 
     def _observable_text(self, state: State) -> str:
         """Return the text used to match a state to observations: by equality, or by prefix if the key has appends."""
-        return quoted_content(state) if self._grows else state or ""
+        return quoted_content(state) if self._has_appends else state or ""
 
     def _unseen(self, state: State, first: int) -> bool:
         """Return whether no operation from index `first` on can observe the state."""
         return self._last_observer(self._observable_text(state), first) < first
 
-    def _last_observer(self, form: str, enough: int) -> int:
+    def _last_observer(self, text: str, enough: int) -> int:
         """Return the index of the last possible observer of a state, or -1. Stop early at any index >= `enough`."""
-        if not self._grows:
-            return self._observed.get(form, -1)
+        if not self._has_appends:
+            return self._observed.get(text, -1)
         last = -1
-        for place in range(bisect_left(self._texts, form), len(self._texts)):
-            if last >= enough or not self._texts[place].startswith(form):
+        for place in range(bisect_left(self._texts, text), len(self._texts)):
+            if last >= enough or not self._texts[place].startswith(text):
                 break
             last = max(last, self._observed[self._texts[place]])
         return last
@@ -115,21 +115,21 @@ class LinearizationGraph:
         self._reads: list[list[int]] = []
         self._changes: list[list[int]] = []
         self._unknowns_begun: list[int] = []  # the number of indeterminate operations invoked by then
-        open_: dict[int, None] = {}
+        pending: dict[int, None] = {}
         begun = unknowns = listed = 0
         for number, operation in enumerate(self.returned):
             while begun < len(begins) and self.returned[begins[begun]].begun < operation.ended:
-                open_[begins[begun]] = None
+                pending[begins[begun]] = None
                 begun += 1
             while unknowns < len(self.indeterminate) and self.indeterminate[unknowns].begun < operation.ended:
                 unknowns += 1
-            listed += len(open_)
+            listed += len(pending)
             if listed > OVERLAPS_MAX:
                 raise SearchLimitExceeded("too many operations overlap")
-            self._reads.append([n for n in open_ if self.returned[n].f == "read"])
-            self._changes.append(sorted(n for n in open_ if self.returned[n].f != "read"))
+            self._reads.append([n for n in pending if self.returned[n].f == "read"])
+            self._changes.append(sorted(n for n in pending if self.returned[n].f != "read"))
             self._unknowns_begun.append(unknowns)
-            del open_[number]
+            del pending[number]
         # After the last completion, only indeterminate operations can take effect.
         self._reads.append([])
         self._changes.append([])
@@ -159,6 +159,7 @@ class LinearizationGraph:
         return node[1] == len(self.returned)
 
     def successors(self, node: Node) -> list[Node]:
+        """Return the nodes reached by linearizing one more mutation. The most promising one is last."""
         state, first, ahead, spent = node
         goal = self._next_observation(first, ahead)
         hidden = sum(1 << (number - first) for number in self._changes[first] if self._observable_until[number] < first)
@@ -168,11 +169,11 @@ class LinearizationGraph:
             operation = self.returned[number]
             after = None if ahead & bit else self._state_after(state, operation)
             if after is not None:
-                taken = bit | hidden if operation.f == "write" else bit
-                ranked.append((self._rank(after[0], goal), number, (after[0], first, ahead | taken, spent)))
+                linearized = bit | hidden if operation.f == "write" else bit
+                ranked.append((self._rank(after[0], goal), number, (after[0], first, ahead | linearized, spent)))
         for number, after in self._steps_of_unknowns(state, first, spent):
             ranked.append((2 + self._rank(after[0], goal), number, (after[0], first, ahead, spent | 1 << number)))
-        if self._grows:
+        if self._has_appends:
             ranked = [choice for choice in ranked if self._is_viable(choice[2])]
         ranked.sort(key=lambda choice: choice[:2], reverse=True)
         return [after for _, _, after in ranked]
@@ -225,19 +226,21 @@ class LinearizationGraph:
         if goal < 0 or state == self._value_to_observe(goal):
             return 0
         return (
-            0 if self._grows and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state)) else 1
+            0
+            if self._has_appends and quoted_content(self._value_to_observe(goal)).startswith(quoted_content(state))
+            else 1
         )
 
     def _is_viable(self, node: Node) -> bool:
         """Return False if an upcoming observation has become unreachable. Valid only for keys with appends."""
         _, first, ahead, _ = node
         place = bisect_left(self._observing_operations, first)
-        looked = 0
-        far = min(len(self._reads[first]) + len(self._changes[first]), LOOK_AHEAD_MAX)
-        while place < len(self._observing_operations) and looked < far:
+        examined = 0
+        look_ahead = min(len(self._reads[first]) + len(self._changes[first]), LOOK_AHEAD_MAX)
+        while place < len(self._observing_operations) and examined < look_ahead:
             goal = self._observing_operations[place]
             if not ahead >> (goal - first) & 1:
-                looked += 1
+                examined += 1
                 if not self._can_value_still_arise(node, goal):
                     return False
             place += 1
@@ -267,6 +270,8 @@ class LinearizationGraph:
 
 
 class _Contributors(NamedTuple):
+    """The mutations from index `first` on that may contribute to the observed text `wanted`, with their indexes."""
+
     wanted: str
     first: int
     returned: list[tuple[int, Operation]]
@@ -307,25 +312,25 @@ class ReachableStates(LinearizationGraph):
 class LinearizationSearch:
     """A resumable search from the initial value `start` or one of `others`. `steps` includes the look-ahead cost."""
 
-    def __init__(self, orders: LinearizationGraph, start: State = None, others: Sequence[State] = ()) -> None:
-        self._orders = orders
+    def __init__(self, graph: LinearizationGraph, start: State = None, others: Sequence[State] = ()) -> None:
+        self._graph = graph
         self.start = start
-        self._search = Search[Node](orders, [(state, 0, 0, 0) for state in (*others, start)])
+        self._search = Search[Node](graph, [(state, 0, 0, 0) for state in (*others, start)])
 
     @property
     def steps(self) -> int:
-        return self._search.steps + self._orders.work
+        return self._search.steps + self._graph.work
 
     @property
     def stuck(self) -> int:
         """The position of the first completion that the search has not passed."""
-        return self._orders.returned[self._orders.furthest].ended
+        return self._graph.returned[self._graph.furthest].ended
 
     def advance(self, steps: int) -> bool | None:
         """Continue like `Search.advance`, possibly exceeding `steps` slightly."""
         limit = self.steps + steps
         while self.steps < limit:
-            answer = self._search.advance(_SLICE_STEPS)
-            if answer is not None:
-                return answer
+            result = self._search.advance(_SLICE_STEPS)
+            if result is not None:
+                return result
         return None

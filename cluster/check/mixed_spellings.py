@@ -33,43 +33,44 @@ def reject_mixed_spellings(by_key: Mapping[str, list[Operation]]) -> None:
     for key, operations in by_key.items():
         first = names.setdefault(_visible_text(key), operations[0])
         if first.key != key:
-            what = f"{operations[0].said} of key {key}, but line {first.line} has key {first.key}"
-            raise Malformed(operations[0].line, what + _spelling_advice(key, first.key))
+            problem = f"{operations[0].said} of key {key}, but line {first.line} has key {first.key}"
+            raise Malformed(operations[0].line, problem + _spelling_advice(key, first.key))
         if not any(o.f == "append" for o in operations):
             _reject_mixed_values(operations)
 
 
 def _reject_mixed_values(operations: Iterable[Operation]) -> None:
-    made = {o.value: o.line for o in operations if o.f != "read"}
+    written_lines = {o.value: o.line for o in operations if o.f != "read"}
     seen = (
         (o, o.value if o.f == "read" else o.expect) for o in operations if o.outcome == "ok" and o.f in ("read", "cas")
     )
-    unwritten = {value: operation for operation, value in seen if value is not None and value not in made}
+    unwritten = {value: operation for operation, value in seen if value is not None and value not in written_lines}
     if not unwritten:
         return
-    meant = {_canonical_value(value): value for value in made if value is not None}
+    written_by_canonical = {_canonical_value(value): value for value in written_lines if value is not None}
     for value, operation in unwritten.items():
-        like_it = meant.get(_canonical_value(value))
-        what = f"this {operation.said} {'returned' if operation.f == 'read' else 'expected'} {value}"
-        if like_it is not None:
+        similar = written_by_canonical.get(_canonical_value(value))
+        problem = f"this {operation.said} {'returned' if operation.f == 'read' else 'expected'} {value}"
+        if similar is not None:
             raise Malformed(
-                operation.line, f"{what}, but line {made[like_it]} wrote {like_it}{_spelling_advice(value, like_it)}"
+                operation.line,
+                f"{problem}, but line {written_lines[similar]} wrote {similar}{_spelling_advice(value, similar)}",
             )
         if _visible_text(value).lower() in _WORDS_FOR_ABSENT:
             raise Malformed(
-                operation.line, f"{what}, which is an ordinary value; for an absent key, write nil (null in JSON)"
+                operation.line, f"{problem}, which is an ordinary value; for an absent key, write nil (null in JSON)"
             )
 
 
-def _spelling_advice(one: str, other: str) -> str:
-    return (_QUOTED if one.startswith('"') != other.startswith('"') else "") + _WRITE_BOTH_ALIKE
+def _spelling_advice(first: str, second: str) -> str:
+    return (_QUOTED if first.startswith('"') != second.startswith('"') else "") + _WRITE_BOTH_ALIKE
 
 
 def _visible_text(text: str) -> str:
     """Return the text without quotes, leading colons and invisible characters."""
     if text.isascii() and text.isalnum():
         return text
-    plain = normalize("NFC", INVISIBLE_CHARS.sub(lambda sign: " " if sign[0].isspace() else "", _unescaped(text)))
+    plain = normalize("NFC", INVISIBLE_CHARS.sub(lambda char: " " if char[0].isspace() else "", _unescaped(text)))
     return plain.replace('"', "").lstrip(":").strip()
 
 

@@ -63,11 +63,11 @@ def may_become(base: str, goal: str, pieces: Iterable[str]) -> bool:
     left = Counter(pieces)
     at = len(base)
     while at < len(goal):
-        fitting = [piece for piece, count in left.items() if count and goal.startswith(piece, at)]
-        if len(fitting) != 1:
-            return bool(fitting)
-        left[fitting[0]] -= 1
-        at += len(fitting[0])
+        matching = [piece for piece, count in left.items() if count and goal.startswith(piece, at)]
+        if len(matching) != 1:
+            return bool(matching)
+        left[matching[0]] -= 1
+        at += len(matching[0])
     return True
 
 
@@ -95,8 +95,8 @@ def normalize_values(operations: Iterable[Operation], model: str) -> bool:
     In the kv model, a read of "" means absent unless some operation wrote "".
     """
     operations = list(operations)
-    grows = any(operation.f == "append" for operation in operations)
-    if grows:
+    has_appends = any(operation.f == "append" for operation in operations)
+    if has_appends:
         _prepare_growing(operations)
     elif model == "kv" and not any(
         operation.f in ("write", "cas") and operation.value == '""' for operation in operations
@@ -104,22 +104,25 @@ def normalize_values(operations: Iterable[Operation], model: str) -> bool:
         for operation in operations:
             if operation.f == "read" and operation.value == '""':
                 operation.value = None
-    return grows
+    return has_appends
 
 
 def _prepare_growing(operations: list[Operation]) -> None:
-    whole = [value for o in operations if o.f != "append" for value in (o.value, o.expect) if value is not None]
+    """Normalize the values of a key with appends. Raise `Malformed` if they mix lists and strings."""
+    full_values = [value for o in operations if o.f != "append" for value in (o.value, o.expect) if value is not None]
     pieces = [o.value or "" for o in operations if o.f == "append"]
-    lists = any(value[0] == "[" for value in whole) or not all(piece[0] == '"' for piece in pieces)
-    opening = "[" if lists else '"'
+    is_list = any(value[0] == "[" for value in full_values) or not all(piece[0] == '"' for piece in pieces)
+    opening = "[" if is_list else '"'
     for operation in operations:
         if operation.f == "append":
-            if lists:
+            if is_list:
                 operation.value = f"[{operation.value}]"
             continue
         for value in (operation.value, operation.expect):
             if value is not None and value[0] != opening:
-                what = "a list" if lists else "text"
-                raise Malformed(operation.line, f"{operation.said} of {value}, but appends to this key require {what}")
+                expected_type = "a list" if is_list else "text"
+                raise Malformed(
+                    operation.line, f"{operation.said} of {value}, but appends to this key require {expected_type}"
+                )
         operation.value = None if operation.value in EMPTY else operation.value
         operation.expect = None if operation.expect in EMPTY else operation.expect

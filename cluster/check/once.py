@@ -40,8 +40,8 @@ def repeats(effects: Iterable[T], key: Callable[[T], Hashable]) -> Iterator[tupl
     """Yield `(first, duplicate)` for each effect whose key has occurred before."""
     first: dict[Hashable, T] = {}
     for effect in effects:
-        of = key(effect)
-        if of in first:
-            yield first[of], effect
+        effect_key = key(effect)
+        if effect_key in first:
+            yield first[effect_key], effect
         else:
-            first[of] = effect
+            first[effect_key] = effect

@@ -69,11 +69,11 @@ class Operation(msgspec.Struct, gc=False, eq=False):
         """Return the operation as of position `place`: pending, if it completed later."""
         if self.told <= place:
             return self
-        open_ = copy(self)
-        open_.told = NEVER
-        open_.ended = NEVER
-        open_.outcome = ""
-        return open_
+        pending = copy(self)
+        pending.told = NEVER
+        pending.ended = NEVER
+        pending.outcome = ""
+        return pending
 
     def __repr__(self) -> str:
         expected = f"{self.expect} → " if self.expect else ""
@@ -129,7 +129,7 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, pass
     """
     known = MODELS[model or "kv"]
     builder = _OperationBuilder(model or "kv", KeyLayout(), passed)
-    fs: set[str] = set()
+    operation_names: set[str] = set()
     before: HistoryEntry | None = None
     named = 0  # the first line whose record names a key
     try:
@@ -141,10 +141,10 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, pass
                 if entry.f == "reset":
                     builder.reset()
                 continue
-            if entry.f not in fs:
+            if entry.f not in operation_names:
                 if entry.f not in known:
                     return None
-                fs.add(entry.f)
+                operation_names.add(entry.f)
             if entry.kind == "invoke":
                 if builder.count == 0 and entry.key is not None:
                     named = entry.line
@@ -156,15 +156,15 @@ def build_operations_streaming(entries: Iterable[HistoryEntry], model: str, pass
             builder.take(entry)
     except Malformed:
         return None
-    return builder.finished(model or ("register" if fs <= REGISTER.keys() else "kv"))
+    return builder.finished(model or ("register" if operation_names <= REGISTER.keys() else "kv"))
 
 
 def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
     """Return `model`, or infer one if it is empty. Raise `Malformed` for the first unsupported operation."""
-    fs = {entry.f for entry in entries if entry.process is not None}
-    model = model or ("register" if fs <= REGISTER.keys() else "kv")
+    operation_names = {entry.f for entry in entries if entry.process is not None}
+    model = model or ("register" if operation_names <= REGISTER.keys() else "kv")
     known = MODELS[model]
-    if not fs <= known.keys():
+    if not operation_names <= known.keys():
         unsupported = next(entry for entry in entries if entry.process is not None and entry.f not in known)
         hint = ""
         if unsupported.f == "txn":
@@ -178,9 +178,11 @@ def _model_of(entries: Iterable[HistoryEntry], model: str) -> str:
 
 
 class _OperationBuilder:
-    def __init__(self, model: str, keying: KeyLayout, passed: SkipReasons) -> None:
-        self._known = MODELS[model]
-        self.keying = keying
+    """Pairs entries into operations. Pass it the entries in history order."""
+
+    def __init__(self, model: str, key_layout: KeyLayout, passed: SkipReasons) -> None:
+        self._model_functions = MODELS[model]
+        self.keying = key_layout
         self._open_operations: dict[str, Operation] = {}
         self._key_names: dict[str, str] = {}  # cache of `_key_name` for string keys
         self._place = self._resets = self.count = self.completed = 0
@@ -189,6 +191,7 @@ class _OperationBuilder:
         self.emptied: set[str] = set()
 
     def take(self, entry: HistoryEntry) -> None:
+        """Start an operation for an invocation, or complete the pending one. Raise `Malformed`."""
         process = str(entry.process)
         known = self._open_operations.get(process)
         self._place += 1
@@ -213,6 +216,7 @@ class _OperationBuilder:
         self._record_return(known, entry)
 
     def reset(self) -> None:
+        """Abandon the pending operations, and treat every key as a new one from here on."""
         self._open_operations.clear()
         self._key_names.clear()
         self._resets += 1
@@ -221,7 +225,7 @@ class _OperationBuilder:
         return Operations(model, self.by_key, self.count, self.completed, dict(self.passed), frozenset(self.emptied))
 
     def _invoked_operation(self, entry: HistoryEntry) -> Operation:
-        f = self._known[entry.f]
+        f = self._model_functions[entry.f]
         if _is_transaction(entry.value):
             raise Malformed(
                 entry.line,

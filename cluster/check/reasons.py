@@ -39,16 +39,16 @@ class Reason(msgspec.Struct, frozen=True):
         return self.operation if self.kind == FAILED else None
 
 
-def find_reason(finding: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
+def find_reason(violation: KeyViolation, operations: Sequence[Operation], shown: Sequence[Operation]) -> Reason | None:
     """Return the cause of a violation, or None. `operations` is the key's whole history, and `shown` the proof."""
-    culprit = finding.operation
+    culprit = violation.operation
     if culprit.outcome != "ok" or culprit.f not in ("read", "cas"):
         return None
     value = observed_value(culprit)
     writers = [o for o in operations if o is not culprit and o.f != "read" and _may_have_written(o, value)]
     before = [o for o in writers if o.begun < culprit.ended]
-    if value in finding.starts or any(o.outcome != "fail" for o in before):
-        if finding.grows:
+    if value in violation.starts or any(o.outcome != "fail" for o in before):
+        if violation.grows:
             return None
         effective = [o for o in before if o.outcome != "fail"]
         return _overwritten_reason(culprit, value, effective, shown) or _initial_value_conflict(
@@ -56,7 +56,7 @@ def find_reason(finding: KeyViolation, operations: Sequence[Operation], shown: S
         )
     if before:
         return Reason(FAILED, value, before[-1])
-    if finding.grows:
+    if violation.grows:
         return None
     return Reason(LATER, value, writers[0]) if writers else Reason(UNWRITTEN, value)
 
@@ -88,7 +88,7 @@ def _overwritten_reason(
     culprit: Operation, value: State, writers: Sequence[Operation], shown: Sequence[Operation]
 ) -> Reason | None:
     """Find a mutation that ran entirely after every write of `value` and before the culprit."""
-    made = max((o.ended for o in writers), default=-1)
+    last_written_at = max((o.ended for o in writers), default=-1)
     changes = [o for o in shown if o.f != "read" and o.outcome == "ok" and o.value != value]
-    later = [o for o in changes if o.begun > made and o.ended < culprit.begun]
+    later = [o for o in changes if o.begun > last_written_at and o.ended < culprit.begun]
     return Reason(OVERWRITTEN, value, later[0]) if later else None

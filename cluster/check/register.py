@@ -250,8 +250,8 @@ class Configurations:
 
     def _hide_write(self, config: Config, bit: int, value: Value) -> Config:
         state, done, maybe_hidden = config
-        taken = bit | (self._reads_of.get(value, 0) & maybe_hidden)
-        return state, done | taken, maybe_hidden & ~taken
+        linearized = bit | (self._reads_of.get(value, 0) & maybe_hidden)
+        return state, done | linearized, maybe_hidden & ~linearized
 
     def _write(self, config: Config, bit: int, value: Value) -> Config:
         """Linearize a write. Every other pending read and write may be hidden just before it."""
@@ -260,8 +260,8 @@ class Configurations:
 
     def _swap(self, config: Config, op: Op) -> Config:
         _, done, maybe_hidden = config
-        taken = self._reads_of.get(op.value, 0) & ~done
-        return op.value, done | op.bit | taken, maybe_hidden & ~taken
+        linearized = self._reads_of.get(op.value, 0) & ~done
+        return op.value, done | op.bit | linearized, maybe_hidden & ~linearized
 
     def _configurations_after(self, starts: list[Config], goal: Op) -> Configs:
         """Return the configurations that result from linearizing `goal` now, after only the operations it may need."""
@@ -369,15 +369,15 @@ class Configurations:
             | set(self._reads_of)
             | {self._ops[bit].expect for bit in split_bits(useful)}
         )
-        growing = True
-        while growing:
-            growing = False
+        changed = True
+        while changed:
+            changed = False
             for expect, kinds in self._unknown_from.items():
                 for value, equals in kinds.items():
                     if value in wanted and equals & ~useful:
                         useful |= equals
                         wanted.add(expect)
-                        growing = True
+                        changed = True
         return useful
 
     # ---- dominance --------------------------------------------------------------------------------------------------

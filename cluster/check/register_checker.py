@@ -21,7 +21,7 @@ from cluster.check.violation import OK, UNKNOWN, VIOLATED
 
 # All completions are known, so no read times out.
 _BOUNDS_OF_FINISHED_HISTORY = Bounds(lost_read_us=NEVER, waiting=1_000, thrifty=True)
-_TURN_STEPS = 10_000
+_SLICE_STEPS = 10_000
 
 
 class RegisterChecker:
@@ -76,14 +76,14 @@ class RegisterChecker:
 
     def run_to_completion(self) -> None:
         while not self.state:
-            self.advance(_TURN_STEPS)
+            self.advance(_SLICE_STEPS)
 
     def _advance_single_run(self, steps: int) -> int:
         """Fast path for the usual case of one run. Return the unused steps if the history is exhausted, else 0."""
         history = self._runs[0].history
         begins = self._invocations
         returns = self._returns
-        open_ = history.open
+        pending = history.open
         effort = history.effort
         begun = self.begun
         returned = self.returned
@@ -96,7 +96,7 @@ class RegisterChecker:
                 begun += 1
                 continue
             returned += 1
-            history.check_event(operation.outcome, open_[operation.number])
+            history.check_event(operation.outcome, pending[operation.number])
             if operation.told in self._irrelevant_after:
                 self._forget_operations(self._irrelevant_after.pop(operation.told))
             if history.state != OK:
@@ -188,14 +188,14 @@ def _last_observed_at(operations: Sequence[Operation]) -> dict[State, int]:
                     last[value] = o.told
             elif o.f == "cas":
                 swaps.append(o)
-    growing = True
-    while growing:
-        growing = False
+    changed = True
+    while changed:
+        changed = False
         for o in swaps:
             left = last.get(o.value, -1)
             if left > o.begun and last.get(o.expect, -1) < left:
                 last[o.expect] = left
-                growing = True
+                changed = True
     return last
 
 

@@ -75,8 +75,8 @@ class Search(Generic[Node]):
         return False
 
 
-def find_shortest_failing_prefix(length: int, explained: Callable[[int], bool]) -> int:
-    """Return the length of the shortest prefix for which `explained` is false. It must be false for `length`.
+def find_shortest_failing_prefix(length: int, is_linearizable: Callable[[int], bool]) -> int:
+    """Return the length of the shortest prefix for which `is_linearizable` is false. It must be false for `length`.
 
     Bisection works because every extension of a non-linearizable prefix is non-linearizable.
     """
@@ -84,7 +84,7 @@ def find_shortest_failing_prefix(length: int, explained: Callable[[int], bool]) 
     high = length
     while low < high:
         middle = (low + high) // 2
-        if explained(middle):
+        if is_linearizable(middle):
             low = middle + 1
         else:
             high = middle

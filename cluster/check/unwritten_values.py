@@ -19,11 +19,11 @@ Form = Callable[[State], str]
 class _WrittenValues:
     """An index of one key's written values and appended pieces, with their invocation positions."""
 
-    def __init__(self, operations: Sequence[Operation], starts: Sequence[State], form: Form) -> None:
-        self._whole: dict[str, int] = dict.fromkeys(map(form, starts), -1)
+    def __init__(self, operations: Sequence[Operation], starts: Sequence[State], to_text: Form) -> None:
+        self._whole: dict[str, int] = dict.fromkeys(map(to_text, starts), -1)
         self._pieces: dict[str, list[int]] = {}
         for operation in operations:
-            text = form(operation.value)
+            text = to_text(operation.value)
             if operation.f == "append":
                 self._pieces.setdefault(text, []).append(operation.begun)
             elif operation.f != "read":
@@ -44,27 +44,30 @@ class _WrittenValues:
         return False
 
     def _can_follow(self, text: str, at: int, before: int) -> bool:
+        """Return whether appends invoked before position `before` can have produced `text[at:]`."""
         used: Counter[str] = Counter()
         while at < len(text):
-            fitting = [text[at : at + length] for length in self._lengths if text[at : at + length] in self._pieces]
-            if len(set(fitting)) != 1:
-                return bool(fitting)
-            used[fitting[0]] += 1
-            if used[fitting[0]] > bisect_left(self._pieces[fitting[0]], before):
+            matching = [text[at : at + length] for length in self._lengths if text[at : at + length] in self._pieces]
+            if len(set(matching)) != 1:
+                return bool(matching)
+            used[matching[0]] += 1
+            if used[matching[0]] > bisect_left(self._pieces[matching[0]], before):
                 return False
-            at += len(fitting[0])
+            at += len(matching[0])
         return True
 
 
 def find_unwritten_read(operations: Sequence[Operation], starts: Sequence[State] = (None,)) -> Operation | None:
     """Return the first completed operation that observed an unwritten value. `starts` are the initial values."""
-    form = quoted_content if any(o.f == "append" for o in operations) else _whole
-    made = _WrittenValues(sorted(operations, key=lambda o: o.begun), starts, form)
-    seeing = sorted((o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.ended)
-    texts = [form(o.value if o.f == "read" else o.expect) for o in seeing]
+    to_text = quoted_content if any(o.f == "append" for o in operations) else _whole
+    written = _WrittenValues(sorted(operations, key=lambda o: o.begun), starts, to_text)
+    observers = sorted((o for o in operations if o.outcome == "ok" and o.f in ("read", "cas")), key=lambda o: o.ended)
+    texts = [to_text(o.value if o.f == "read" else o.expect) for o in observers]
     if sum(map(len, texts)) > OBSERVED_CHARS_MAX:
         return None
-    return next((o for o, text in zip(seeing, texts, strict=True) if not made.can_have_arisen(text, o.ended)), None)
+    return next(
+        (o for o, text in zip(observers, texts, strict=True) if not written.can_have_arisen(text, o.ended)), None
+    )
 
 
 def _whole(state: State) -> str:

@@ -26,10 +26,14 @@ class Observation(msgspec.Struct, frozen=True):
 
 
 class Violation(msgspec.Struct, frozen=True):
-    """A violated property, named by `light`.
+    """A violation of one check or invariant.
 
-    `evidence` (one line) and `witness` (the records behind it, oldest first) are for display. Code reads `detail` and,
-    for an invariant, `observations`, which has one item per witness line.
+    Attributes:
+        light: The name of the check.
+        evidence: A one-line description, for display.
+        witness: The records that prove the violation, oldest first, for display.
+        detail: The nodes, key and values involved.
+        observations: For an invariant, the structured form of each `witness` line.
     """
 
     light: str

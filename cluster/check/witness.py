@@ -74,39 +74,41 @@ class Witness(msgspec.Struct, frozen=True):
     proven: bool = True
 
 
-def build_witness(finding: KeyViolation, operations: Sequence[Operation]) -> Witness:
+def build_witness(violation: KeyViolation, operations: Sequence[Operation]) -> Witness:
     """Build the witness of a violation from all operations on its key."""
-    known = history_prefix(operations, finding.place)
-    culprit = finding.operation
-    kept = _find_proof(finding, known, culprit)
-    numbers = {o.number for o in kept or _last_operations(known, culprit)} | {culprit.number}
-    reason = find_reason(finding, operations, [o for o in known if o.number in numbers])
+    history = history_prefix(operations, violation.place)
+    culprit = violation.operation
+    kept = _find_proof(violation, history, culprit)
+    numbers = {o.number for o in kept or _last_operations(history, culprit)} | {culprit.number}
+    reason = find_reason(violation, operations, [o for o in history if o.number in numbers])
     if reason is not None and reason.failed is not None:
         numbers.add(reason.failed.number)
-    near, skipped = drop_older_operations(known, next(place for place, o in enumerate(known) if o.number in numbers))
+    near, skipped = drop_older_operations(
+        history, next(place for place, o in enumerate(history) if o.number in numbers)
+    )
     places = [place for place, o in enumerate(near) if o.number in numbers]
-    checker = BudgetedChecker(finding.grows)
+    checker = BudgetedChecker(violation.grows)
     try:
-        before = _value_before(near, places[0], [near[place] for place in places], finding, checker)
+        before = _value_before(near, places[0], [near[place] for place in places], violation, checker)
     except SearchLimitExceeded:
         before = _last_seen(near[: places[0]])
     if reason is not None and reason.kind == INITIAL and reason.operation is not None:
         before = observed_value(reason.operation)
-    shown = tuple(_witness_operation(near, place, near[place] is culprit, finding, checker) for place in places)
-    return Witness(finding.key, before, skipped + len(near) - len(shown), shown, reason, kept is not None)
+    shown = tuple(_witness_operation(near, place, near[place] is culprit, violation, checker) for place in places)
+    return Witness(violation.key, before, skipped + len(near) - len(shown), shown, reason, kept is not None)
 
 
 def _witness_operation(
-    near: Sequence[Operation], at: int, culprit: bool, finding: KeyViolation, checker: BudgetedChecker
+    near: Sequence[Operation], at: int, culprit: bool, violation: KeyViolation, checker: BudgetedChecker
 ) -> WitnessOperation:
     operation = near[at]
     ended = None if operation.told == NEVER or operation.outcome == "info" else operation.told
-    sees = operation.f in ("read", "cas") and operation.outcome == "ok"
+    is_observer = operation.f in ("read", "cas") and operation.outcome == "ok"
     could_see: tuple[State, ...] | None = None
     more = False
-    if sees:
+    if is_observer:
         try:
-            could_see, more = _could_see(near, at, finding, checker)
+            could_see, more = _could_see(near, at, violation, checker)
         except SearchLimitExceeded:
             pass
     if culprit and could_see is not None and observed_value(operation) in could_see:
@@ -120,46 +122,46 @@ def _witness_operation(
 # ---- minimization ---------------------------------------------------------------------------------------------------
 
 
-def _find_proof(finding: KeyViolation, known: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
+def _find_proof(violation: KeyViolation, history: Sequence[Operation], culprit: Operation) -> list[Operation] | None:
     """Return a small non-linearizable set of operations, or None if the budget ran out."""
-    at = next(place for place, o in enumerate(known) if o is culprit)
-    if not finding.grows and culprit.outcome == "ok":
-        part = prove_stale_read(known, at, finding.starts)
-        if part is not None:
-            return _shrink_proof(part, culprit, BudgetedChecker(grows=False))
-    checker = BudgetedChecker(finding.grows)
+    at = next(place for place, o in enumerate(history) if o is culprit)
+    if not violation.grows and culprit.outcome == "ok":
+        excerpt = prove_stale_read(history, at, violation.starts)
+        if excerpt is not None:
+            return _shrink_proof(excerpt, culprit, BudgetedChecker(grows=False))
+    checker = BudgetedChecker(violation.grows)
     for size in _EXCERPT_SIZES:
-        part = build_excerpt(known, at - size, finding.starts)
-        if checker.is_linearizable(part) is False:
-            return _shrink_proof(part, culprit, checker)
+        excerpt = build_excerpt(history, at - size, violation.starts)
+        if checker.is_linearizable(excerpt) is False:
+            return _shrink_proof(excerpt, culprit, checker)
         if at <= size:
             break
     return None
 
 
-def _last_operations(known: Sequence[Operation], culprit: Operation) -> list[Operation]:
+def _last_operations(history: Sequence[Operation], culprit: Operation) -> list[Operation]:
     """Return the culprit and its predecessors, as a fallback when there is no proof."""
-    earlier = [o for o in known if o.constrains and o.ended < culprit.begun][-_EARLIER_SHOWN:]
+    earlier = [o for o in history if o.constrains and o.ended < culprit.begun][-_EARLIER_SHOWN:]
     return [*earlier, culprit]
 
 
-def _shrink_proof(part: Excerpt, culprit: Operation, checker: BudgetedChecker) -> list[Operation]:
+def _shrink_proof(excerpt: Excerpt, culprit: Operation, checker: BudgetedChecker) -> list[Operation]:
     """Shrink a proof by removing halves, then ever smaller chunks (Zeller's ddmin)."""
-    kept = list(part.operations)
-    piece = max(1, len(part.operations) // 2)
+    kept = list(excerpt.operations)
+    chunk_size = max(1, len(excerpt.operations) // 2)
     while checker.steps_left > 0:
         start = 0
         smaller = False
         while start < len(kept) and checker.steps_left > 0:
-            rest = drop_unobserved(kept, kept[start : start + piece], culprit, checker.grows)
-            if len(rest) < len(kept) and checker.is_linearizable(Excerpt(tuple(rest), part.starts)) is False:
+            rest = drop_unobserved(kept, kept[start : start + chunk_size], culprit, checker.grows)
+            if len(rest) < len(kept) and checker.is_linearizable(Excerpt(tuple(rest), excerpt.starts)) is False:
                 kept = rest
                 smaller = True
             else:
-                start += piece
-        if piece == 1 and not smaller:
+                start += chunk_size
+        if chunk_size == 1 and not smaller:
             break
-        piece = max(1, piece // 2)
+        chunk_size = max(1, chunk_size // 2)
     return kept
 
 
@@ -167,34 +169,34 @@ def _shrink_proof(part: Excerpt, culprit: Operation, checker: BudgetedChecker) -
 
 
 def _value_before(
-    near: Sequence[Operation], first: int, shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedChecker
+    near: Sequence[Operation], first: int, shown: Sequence[Operation], violation: KeyViolation, checker: BudgetedChecker
 ) -> State:
     """Return a value that the key could hold before the witness, preferring one that the witness observes."""
     wanted = [observed_value(o) for o in shown if o.f in ("read", "cas")]
     if first == 0:
-        return _initial_value([value for value in wanted if value in finding.starts], shown, finding, checker)
+        return _initial_value([value for value in wanted if value in violation.starts], shown, violation, checker)
     begun = near[first].begun
     # Operations that failed later had no effect, even though they were still pending at this position.
     earlier = history_prefix([o for o in near[:first] if o.outcome != "fail"], begun - 1)
-    part = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, finding.starts)
+    excerpt = build_excerpt(earlier, len(earlier) - _SURROUNDING_OPERATIONS, violation.starts)
     probe = copy(near[first])
     probe.f = "read"
     probe.outcome = "ok"
     probe.ended = begun + 1
     probe.told = begun + 1
-    others = [value for value in _candidates(part.operations, probe, part, checker) if value not in wanted]
-    values = _observable_values((*wanted, *reversed(others)), part.operations, probe, part, checker)
+    others = [value for value in _candidates(excerpt.operations, probe, excerpt, checker) if value not in wanted]
+    values = _observable_values((*wanted, *reversed(others)), excerpt.operations, probe, excerpt, checker)
     proof = tuple(o for o in shown if o.constrains)
     return next((value for value in values if not checker.is_linearizable(Excerpt(proof, (value,)))), None)
 
 
 def _initial_value(
-    candidates: Sequence[State], shown: Sequence[Operation], finding: KeyViolation, checker: BudgetedChecker
+    candidates: Sequence[State], shown: Sequence[Operation], violation: KeyViolation, checker: BudgetedChecker
 ) -> State:
     """Choose the initial value to display, preferring one that is consistent with all operations but the culprit."""
-    others = tuple(o for o in shown if o.constrains and o.number != finding.operation.number)
+    others = tuple(o for o in shown if o.constrains and o.number != violation.operation.number)
     consistent = (value for value in candidates if checker.is_linearizable(Excerpt(others, (value,))))
-    return next(consistent, candidates[0] if candidates else finding.starts[0])
+    return next(consistent, candidates[0] if candidates else violation.starts[0])
 
 
 def _last_seen(earlier: Sequence[Operation]) -> State:
@@ -203,20 +205,20 @@ def _last_seen(earlier: Sequence[Operation]) -> State:
 
 
 def _could_see(
-    near: Sequence[Operation], at: int, finding: KeyViolation, checker: BudgetedChecker
+    near: Sequence[Operation], at: int, violation: KeyViolation, checker: BudgetedChecker
 ) -> tuple[tuple[State, ...], bool]:
     """Return the values that operation `at` could have observed, and whether the list is incomplete."""
     operation = near[at]
-    part = build_excerpt(history_prefix(near, operation.ended), at - _SURROUNDING_OPERATIONS, finding.starts)
-    others = [o for o in part.operations if o.number != operation.number]
+    excerpt = build_excerpt(history_prefix(near, operation.ended), at - _SURROUNDING_OPERATIONS, violation.starts)
+    others = [o for o in excerpt.operations if o.number != operation.number]
     found = list(
-        _observable_values(_candidates(others, operation, part, checker), others, copy(operation), part, checker)
+        _observable_values(_candidates(others, operation, excerpt, checker), others, copy(operation), excerpt, checker)
     )
-    return tuple(sorted(found[-COULD_SEE_MAX:], key=_by_size)), len(found) > COULD_SEE_MAX or part.left_out > 0
+    return tuple(sorted(found[-COULD_SEE_MAX:], key=_by_size)), len(found) > COULD_SEE_MAX or excerpt.left_out > 0
 
 
 def _observable_values(
-    values: Iterable[State], others: Sequence[Operation], probe: Operation, part: Excerpt, checker: BudgetedChecker
+    values: Iterable[State], others: Sequence[Operation], probe: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterator[State]:
     """Yield the `values` that `probe` could observe among `others`. Raise `SearchLimitExceeded` if undecided."""
     for value in values:
@@ -224,24 +226,25 @@ def _observable_values(
             probe.value = value
         else:
             probe.expect = value
-        answer = checker.is_linearizable(Excerpt((*others, probe), part.starts))
-        if answer is None:
+        result = checker.is_linearizable(Excerpt((*others, probe), excerpt.starts))
+        if result is None:
             raise SearchLimitExceeded
-        if answer:
+        if result:
             yield value
 
 
 def _candidates(
-    others: Sequence[Operation], operation: Operation, part: Excerpt, checker: BudgetedChecker
+    others: Sequence[Operation], operation: Operation, excerpt: Excerpt, checker: BudgetedChecker
 ) -> Iterable[State]:
+    """Return the values that the key may hold while `operation` runs."""
     if checker.grows:
-        return checker.reachable_values(Excerpt(tuple(others), part.starts))[0]
+        return checker.reachable_values(Excerpt(tuple(others), excerpt.starts))[0]
     changes = [o for o in others if o.f != "read"]
     # A value is overwritten if its write completed before another mutation that completed before `operation` started.
     covered = max((o.begun for o in changes if o.outcome == "ok" and o.ended < operation.begun), default=-1)
     values = dict.fromkeys(o.value for o in changes if o.ended > covered)
     if covered < 0:
-        values |= dict.fromkeys(part.starts or [observed_value(o) for o in others if o.f != "write"])
+        values |= dict.fromkeys(excerpt.starts or [observed_value(o) for o in others if o.f != "write"])
     return values
 
 

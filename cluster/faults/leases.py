@@ -3,7 +3,7 @@
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
 - A crash ends the node's pauses, because the process that replaces it was never stopped.
-- Deadlines follow lab time: they do not approach during a freeze, and are twice as far away at half pace.
+- Deadlines follow lab time: a lease does not age during a freeze, and lasts twice as long at half speed (`pace`).
 """
 
 from __future__ import annotations
@@ -101,8 +101,9 @@ class LeaseTable:
         ended = (lease for lease in self._leases.values() if lease.until_us and lease.until_us <= now)
         return tuple(sorted(ended, key=lambda lease: lease.until_us))
 
-    def newest_of(self, seat: str) -> Lease | None:
-        return next((lease for lease in reversed(self._leases.values()) if lease.by == seat), None)
+    def newest_of(self, client: str) -> Lease | None:
+        """Return the newest active lease that `client` requested, if any."""
+        return next((lease for lease in reversed(self._leases.values()) if lease.by == client), None)
 
     def matching(self, heal: model.Heal) -> tuple[Lease, ...]:
         """Return the leases that a resolved `heal` ends. Raises `UsageError` for an id that is not active."""
@@ -137,7 +138,7 @@ class LeaseTable:
         if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Every):
             raise UsageError(f"{display_command(command.canonical())} affects no link: choose other nodes")
         self._last_id = number
-        lasts_us = lasting(command)
+        duration_us = lasting(command)
         lease = Lease(
             id=number,
             command=command,
@@ -145,7 +146,7 @@ class LeaseTable:
             by=by,
             targets=command.touched(roster),
             began_us=now,
-            until_us=self._now_or_freeze_time(now) + round(lasts_us / self.pace) if lasts_us else 0,
+            until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
             plan=plan,
         )
         self._leases[number] = lease
@@ -157,6 +158,7 @@ class LeaseTable:
         return now if self._frozen_since is None else self._frozen_since
 
     def end(self, number: int) -> Lease:
+        """Remove the lease with this id and return it."""
         lease = self._leases.pop(number)
         self._bump_plan_version(lease)
         return lease
@@ -166,7 +168,7 @@ class LeaseTable:
     ) -> tuple[list[Lease], list[Lease]]:
         """Remove `nodes` from all leases of `kind`. Return the leases that ended and those that have targets left."""
         ended: list[Lease] = []
-        smaller: list[Lease] = []
+        reduced: list[Lease] = []
         for lease in self.active():
             left = tuple(node for node in lease.targets if node not in nodes)
             if not isinstance(lease.command, kind) or left == lease.targets:
@@ -176,10 +178,11 @@ class LeaseTable:
                 continue
             command = msgspec.structs.replace(lease.command, targets=left)
             self._leases[lease.id] = msgspec.structs.replace(lease, command=command, targets=left)
-            smaller.append(self._leases[lease.id])
-        return ended, smaller
+            reduced.append(self._leases[lease.id])
+        return ended, reduced
 
     def freeze(self, now: Micros) -> None:
+        """Suspend all deadlines until `thaw`."""
         if self._frozen_since is None:
             self._frozen_since = now
 
@@ -197,13 +200,13 @@ class LeaseTable:
     def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
         """Scale the remaining time of every lease to a new pace, and return the updated leases."""
         at_us = self._now_or_freeze_time(now)
-        longer = self.pace / pace
+        time_scale = self.pace / pace
         self.pace = pace
         self._version += 1
         for number, lease in self._leases.items():
             if lease.until_us:
                 self._leases[number] = msgspec.structs.replace(
-                    lease, until_us=at_us + round((lease.until_us - at_us) * longer)
+                    lease, until_us=at_us + round((lease.until_us - at_us) * time_scale)
                 )
         return self.active()
 

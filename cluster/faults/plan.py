@@ -19,7 +19,7 @@ class LinkFault(msgspec.Struct, frozen=True, array_like=True):
 
     source: NodeId
     target: NodeId
-    cut: bool = False
+    cut: bool = False  # partitioned: every message is dropped
     loss: float = 0.0  # probability
     duplicate: float = 0.0
     reorder: float = 0.0  # probability that a message is delayed behind later ones
@@ -64,7 +64,7 @@ PASS = Decision(delays_us=(0,))
 
 
 def decide(fault: LinkFault | None, size_bytes: int, dice: Rng) -> Decision:
-    """Decide whether a message on this link is dropped, duplicated or delayed."""
+    """Decide whether a message on this link is dropped, duplicated or delayed. `dice` is the caller's RNG."""
     if fault is None:
         return PASS
     if fault.cut or (fault.loss > 0 and dice.random() < fault.loss):
@@ -106,39 +106,39 @@ def _link_order(key: tuple[NodeId, NodeId]) -> list[tuple[int, str]]:
     return [(len(node), node) for node in key]
 
 
-def compose_links(one: LinkFault, other: LinkFault) -> LinkFault:
+def compose_links(first: LinkFault, second: LinkFault) -> LinkFault:
     """Combine two faults on one link: probabilities are independent, delays add up, the lowest rate limit applies."""
     # Attribute drops to the most likely cause: a partition first, then the higher loss rate.
-    worse = one if (one.cut, one.loss, one.lease) >= (other.cut, other.loss, other.lease) else other
+    worse = first if (first.cut, first.loss, first.lease) >= (second.cut, second.loss, second.lease) else second
     return LinkFault(
-        source=one.source,
-        target=one.target,
-        cut=one.cut or other.cut,
-        loss=_combined_chance(one.loss, other.loss),
-        duplicate=_combined_chance(one.duplicate, other.duplicate),
-        reorder=_combined_chance(one.reorder, other.reorder),
-        delay_us=one.delay_us + other.delay_us,
-        jitter_us=one.jitter_us + other.jitter_us,
-        bytes_per_s=min(one.bytes_per_s or other.bytes_per_s, other.bytes_per_s or one.bytes_per_s),
+        source=first.source,
+        target=first.target,
+        cut=first.cut or second.cut,
+        loss=_combined_chance(first.loss, second.loss),
+        duplicate=_combined_chance(first.duplicate, second.duplicate),
+        reorder=_combined_chance(first.reorder, second.reorder),
+        delay_us=first.delay_us + second.delay_us,
+        jitter_us=first.jitter_us + second.jitter_us,
+        bytes_per_s=min(first.bytes_per_s or second.bytes_per_s, second.bytes_per_s or first.bytes_per_s),
         lease=worse.lease,
     )
 
 
-def _combined_chance(one: float, other: float) -> float:
+def _combined_chance(first: float, second: float) -> float:
     """Return the probability that at least one of two independent events occurs."""
-    return 1.0 - (1.0 - one) * (1.0 - other)
+    return 1.0 - (1.0 - first) * (1.0 - second)
 
 
 _DISK_WORST_LAST = ("ok", "slow", "hang", "fail")
 
 
-def _compose_node_faults(one: NodeFault, other: NodeFault) -> NodeFault:
+def _compose_node_faults(first: NodeFault, second: NodeFault) -> NodeFault:
     return NodeFault(
-        node=one.node,
-        skew_us=one.skew_us + other.skew_us,
-        drift=min(max(one.drift * other.drift, DRIFT_MIN), DRIFT_MAX),
-        disk=max(one.disk, other.disk, key=_DISK_WORST_LAST.index),
-        disk_delay_us=one.disk_delay_us + other.disk_delay_us,
+        node=first.node,
+        skew_us=first.skew_us + second.skew_us,
+        drift=min(max(first.drift * second.drift, DRIFT_MIN), DRIFT_MAX),
+        disk=max(first.disk, second.disk, key=_DISK_WORST_LAST.index),
+        disk_delay_us=first.disk_delay_us + second.disk_delay_us,
     )
 
 

@@ -11,10 +11,10 @@ Value = TypeVar("Value")
 
 
 def trim_log(log: tuple[LogLine, ...]) -> tuple[LogLine, ...]:
-    """Evict one line from an overfull log: the oldest non-landmark in the older half, or else the oldest line."""
+    """Evict one line from an overfull log: the oldest in its older half that is not in `LANDMARKS`, else the first."""
     if len(log) <= LOG_LINES_MAX:
         return log
-    evicted = next((place for place, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)
+    evicted = next((index for index, line in enumerate(log[: LOG_LINES_MAX // 2]) if line.kind not in LANDMARKS), 0)
     return log[:evicted] + log[evicted + 1 :]
 
 
@@ -23,6 +23,6 @@ def truncate_line(text: str) -> str:
     return text if len(text) <= LINE_CHARS_MAX else f"{text[: LINE_CHARS_MAX - 1]}…"
 
 
-def keep_newest(known: dict[Key, Value], most: int) -> dict[Key, Value]:
-    """Return the last `most` items of a dict."""
-    return known if len(known) <= most else dict(list(known.items())[-most:])
+def keep_newest(items: dict[Key, Value], limit: int) -> dict[Key, Value]:
+    """Return the last `limit` items of a dict."""
+    return items if len(items) <= limit else dict(list(items.items())[-limit:])

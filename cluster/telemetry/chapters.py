@@ -49,7 +49,7 @@ QUIET_US: Micros = SECOND
 OPERATOR_QUIET_US: Micros = SECOND // 2
 _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.FreezeChanged)
 # Within this time, a killed process is reaped and a partition is in effect.
-_SEEN_AFTER_US: Micros = SECOND // 10
+_EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECTS = (e.PlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
 _DISK = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
@@ -86,20 +86,28 @@ class LeaderSpan(msgspec.Struct, frozen=True):
 class Outline(msgspec.Struct, frozen=True, eq=False):
     """The chapters and leader spans of a recording. Compared by identity, so that it is a cheap cache key.
 
-    `calm` is true if nothing happened between startup and shutdown.
+    Attributes:
+        led: The periods with and without a leader, in order.
+        calm: Whether nothing happened between startup and shutdown.
     """
 
     chapters: tuple[Chapter, ...] = ()
     led: tuple[LeaderSpan, ...] = ()
     calm: bool = False
 
-    def chapter_at(self, told: int) -> int:
-        """Return the 1-based chapter number after `told` events, or 0 before the first chapter."""
-        return bisect_right(self.chapters, told, key=lambda chapter: chapter.told)
+    def chapter_at(self, event_count: int) -> int:
+        """Return the 1-based chapter number after `event_count` events, or 0 before the first chapter."""
+        return bisect_right(self.chapters, event_count, key=lambda chapter: chapter.told)
 
 
 class SearchMatches(msgspec.Struct, frozen=True):
-    """Search matches: their times since the start of the lab, and their count. `whole`: the search is complete."""
+    """The results of a search in a recording.
+
+    Attributes:
+        at_us: The times of the matches, relative to the start of the lab.
+        lines: The number of matches.
+        whole: Whether the search is complete.
+    """
 
     at_us: tuple[Micros, ...] = ()
     lines: int = 0
@@ -120,13 +128,13 @@ class ChapterEventFilter:
     """A stateful predicate that selects the events needed for chapters. Repeated check statuses are dropped."""
 
     def __init__(self) -> None:
-        self._lights: dict[str, str] = {}
+        self._check_states: dict[str, str] = {}
 
     def __call__(self, event: e.Event) -> bool:
         if not isinstance(event, e.LightChanged):
             return type(event) in _CHAPTER_EVENTS
-        before = self._lights.get(event.light, "ok")
-        self._lights[event.light] = event.state
+        before = self._check_states.get(event.light, "ok")
+        self._check_states[event.light] = event.state
         return event.state != before
 
 
@@ -141,17 +149,17 @@ def build_outline(events: Iterable[tuple[int, e.Event]]) -> Outline:
 class _OpenChapter:
     """A chapter that may still grow."""
 
-    def __init__(self, at_us: Micros, told: int, *, harm: bool) -> None:
+    def __init__(self, at_us: Micros, event_count: int, *, is_violation: bool) -> None:
         self.at_us = self.last_us = at_us
         self.cause_us: Micros = 0  # time of the first of the latest consecutive operator actions
-        self.told = told
-        self.harm = harm
-        self.said: list[str] = []
-        self.more = 0
+        self.event_count = event_count
+        self.is_violation = is_violation
+        self.descriptions: list[str] = []
+        self.more = 0  # descriptions beyond `DESCRIPTIONS_MAX`
 
     def closed(self, zero_us: Micros) -> Chapter:
         more = (f"and {self.more} more",) if self.more else ()
-        return Chapter(self.at_us - zero_us, self.told, (*self.said, *more), self.harm)
+        return Chapter(self.at_us - zero_us, self.event_count, (*self.descriptions, *more), self.is_violation)
 
 
 class _OutlineBuilder:
@@ -160,12 +168,13 @@ class _OutlineBuilder:
     def __init__(self) -> None:
         self._view = EMPTY
         self._open_chapters: list[_OpenChapter] = []
-        self._led: list[LeaderSpan] = []
+        self._leader_spans: list[LeaderSpan] = []
         self._is_calm = True
         # While there is no leader: the event index and time at which the last one was lost, and its term.
         self._lost_leader: tuple[int, Micros, LeaderTerm] | None = None
 
     def feed(self, number: int, event: e.Event) -> None:
+        """Process the event with index `number` in the recording."""
         before = self._view
         self._view = fold(self._view, event)
         at_us = (
@@ -173,92 +182,95 @@ class _OutlineBuilder:
             if isinstance(event, e.FaultBegan)
             else self._view.latest_event_us
         )
-        followed = isinstance(event, e.RoleTaken) and event.role == "leader"
+        has_successor = isinstance(event, e.RoleTaken) and event.role == "leader"
         self._note_lost_leader(
-            at_us, followed=followed and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US
+            at_us,
+            has_successor=has_successor and self._lost_leader is not None and at_us - self._lost_leader[1] < QUIET_US,
         )
-        said = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
+        description = _EVENT_TEXTS[type(event)](before, self._view, event) if type(event) in _EVENT_TEXTS else ""
         if isinstance(event, e.RoleTaken):
-            said = said + self._delay_text(at_us) if said else self._two_leaders_text(before)
-        if said:
-            self._add(number, at_us, said, event)
+            description = description + self._delay_text(at_us) if description else self._two_leaders_text(before)
+        if description:
+            self._add(number, at_us, description, event)
         elif (
             len(self._open_chapters) > 1
             and isinstance(event, _EFFECTS)
-            and at_us - self._open_chapters[-1].at_us <= _SEEN_AFTER_US
+            and at_us - self._open_chapters[-1].at_us <= _EFFECT_DELAY_US
         ):
-            self._open_chapters[-1].told = number + 1
+            self._open_chapters[-1].event_count = number + 1
         self._follow_leaders(number, at_us)
 
     def finish(self) -> Outline:
         if not self._view.closed:
             self._note_lost_leader(self._view.latest_event_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
-        led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._led)
+        led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._leader_spans)
         return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_calm)
 
-    def _add(self, number: int, at_us: Micros, said: str, event: e.Event | None = None) -> None:
+    def _add(self, number: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
+        """Add a description to the current chapter, or start a new chapter with it."""
         by_operator = isinstance(event, _OPERATOR_EVENTS)
-        harm = isinstance(event, e.LightChanged) and event.state == "violated"
+        is_violation = isinstance(event, e.LightChanged) and event.state == "violated"
         is_first_election = isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.reigns) == 1
         if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
             self._is_calm = False
         quiet_us = OPERATOR_QUIET_US if by_operator else QUIET_US
         if (
             not self._open_chapters
-            or (harm and not self._open_chapters[-1].harm)
+            or (is_violation and not self._open_chapters[-1].is_violation)
             or (at_us - self._open_chapters[-1].last_us >= quiet_us and not is_first_election)
         ):
-            self._open_chapters.append(_OpenChapter(at_us, number + 1, harm=harm))
+            self._open_chapters.append(_OpenChapter(at_us, number + 1, is_violation=is_violation))
         chapter = self._open_chapters[-1]
         chapter.last_us = max(chapter.last_us, at_us)
         if not by_operator:
             chapter.cause_us = 0
         elif not chapter.cause_us:
             chapter.cause_us = at_us
-        if len(chapter.said) < DESCRIPTIONS_MAX:
-            chapter.said.append(said)
+        if len(chapter.descriptions) < DESCRIPTIONS_MAX:
+            chapter.descriptions.append(description)
         else:
             chapter.more += 1
 
     # ---- leadership -------------------------------------------------------------------------------------------------
 
     def _follow_leaders(self, number: int, at_us: Micros) -> None:
-        reigns = self._view.reigns
-        term = reigns[-1].term if reigns and not reigns[-1].ended_us else 0
+        """Start a new leader span if the leader changed or was lost."""
+        leader_terms = self._view.reigns
+        term = leader_terms[-1].term if leader_terms and not leader_terms[-1].ended_us else 0
         if self._view.closed:
-            if self._lost_leader is not None and len(self._led) > 1:
-                self._led.pop()  # the leader stopped as part of the shutdown
+            if self._lost_leader is not None and len(self._leader_spans) > 1:
+                self._leader_spans.pop()  # the leader stopped as part of the shutdown
             self._lost_leader = None
             return
-        if self._led and self._led[-1].term == term:
+        if self._leader_spans and self._leader_spans[-1].term == term:
             return
-        self._lost_leader = (number, at_us, reigns[-1]) if reigns and not term else None
-        self._led.append(LeaderSpan(at_us, term))
+        self._lost_leader = (number, at_us, leader_terms[-1]) if leader_terms and not term else None
+        self._leader_spans.append(LeaderSpan(at_us, term))
 
-    def _note_lost_leader(self, now_us: Micros, *, followed: bool = False) -> None:
-        """Note a lost leader if the gap is long or has no recorded cause. `followed`: a successor was just elected."""
+    def _note_lost_leader(self, now_us: Micros, *, has_successor: bool = False) -> None:
+        """Describe the loss of a leader if the gap is long or has no recorded cause."""
         if self._lost_leader is None or self._view.closed:
             return
         number, at_us, leader_term = self._lost_leader
         caused = at_us - self._open_chapters[-1].last_us < QUIET_US
-        if followed and not caused:
-            said = f"{leader_term.node} loses leadership ({leader_term.why})"
-        elif not followed and now_us - at_us >= QUIET_US:
-            said = (
+        if has_successor and not caused:
+            description = f"{leader_term.node} loses leadership ({leader_term.why})"
+        elif not has_successor and now_us - at_us >= QUIET_US:
+            description = (
                 "no leader" if caused else f"{leader_term.node} loses leadership ({leader_term.why}), leaving no leader"
             )
         else:
             return
         self._lost_leader = None
-        self._add(number, at_us, said)
+        self._add(number, at_us, description)
 
     def _delay_text(self, at_us: Micros) -> str:
         """Describe how long there was no leader, or else the time since the operator action."""
         if len(self._view.reigns) < 2 or not self._open_chapters:
             return ""
-        leaderless = bool(self._led) and not self._led[-1].term
-        since_us = self._led[-1].at_us if leaderless else self._open_chapters[-1].cause_us
+        leaderless = bool(self._leader_spans) and not self._leader_spans[-1].term
+        since_us = self._leader_spans[-1].at_us if leaderless else self._open_chapters[-1].cause_us
         if not since_us or (not leaderless and at_us - self._open_chapters[-1].last_us >= QUIET_US):
             return ""
         delay = format_duration(lab_us(self._view, at_us) - lab_us(self._view, since_us))
@@ -287,8 +299,8 @@ def _leader_text(before: ClusterView, view: ClusterView, event: e.RoleTaken) -> 
 
 def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBegan) -> str:
     """Describe a new fault, or a partial restart, which is reported as a known crash with fewer targets."""
-    if known := before.faults.get(event.id):
-        restarted = tuple(node for node in known.fault.targets if node not in event.targets)
+    if previous := before.faults.get(event.id):
+        restarted = tuple(node for node in previous.fault.targets if node not in event.targets)
         return _restart_text(restarted, view) if restarted and event.kind == "crash" else ""
     subject, are = _nodes_with_verb(event.targets, view)
     match event.kind:
@@ -309,13 +321,13 @@ def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBega
 
 
 def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnded) -> str:
-    known = before.faults.get(event.id)
-    if known is None or known.fault.kind == "wipe" or event.why in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
+    previous = before.faults.get(event.id)
+    if previous is None or previous.fault.kind == "wipe" or event.why in (e.ENDED_WITH_LAB, e.ENDED_BY_CRASH):
         return ""
-    subject, are = _nodes_with_verb(known.fault.targets, view)
-    match known.fault.kind:
+    subject, are = _nodes_with_verb(previous.fault.targets, view)
+    match previous.fault.kind:
         case "crash":
-            return _restart_text(known.fault.targets, view)
+            return _restart_text(previous.fault.targets, view)
         case "pause":
             return f"{subject} {'resume' if are == 'are' else 'resumes'}"
         case "isolate":
@@ -323,8 +335,8 @@ def _fault_ended_text(before: ClusterView, view: ClusterView, event: e.FaultEnde
         case "disk":
             return f"disk recovers on {subject}"
         case "cut":
-            return f"{_without_time(known.fault.text)} heals"
-    return f"{_without_time(known.fault.text)} ends"
+            return f"{_without_time(previous.fault.text)} heals"
+    return f"{_without_time(previous.fault.text)} ends"
 
 
 def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
@@ -333,8 +345,8 @@ def _restart_text(nodes: tuple[NodeId, ...], view: ClusterView) -> str:
 
 
 def _check_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -> str:
-    known = before.lights.get(event.light)
-    same = known.state == event.state if known is not None else event.state == "ok"
+    previous = before.lights.get(event.light)
+    same = previous.state == event.state if previous is not None else event.state == "ok"
     if same:
         return ""
     if event.state == "violated" and event.light in _VIOLATED:

@@ -119,6 +119,8 @@ class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
 
 
 class SetPlan(msgspec.Struct, frozen=True, array_like=True, tag="set-plan"):
+    """Replaces the faults that a node applies."""
+
     plan: FaultPlan
 
 
@@ -172,6 +174,8 @@ class MembersChanged(msgspec.Struct, frozen=True, array_like=True, tag="meet"):
 
 
 class Batch(msgspec.Struct, frozen=True, array_like=True, tag="batch"):
+    """Telemetry events from one node."""
+
     events: tuple[NodeEvent, ...]
 
 

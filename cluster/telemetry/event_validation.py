@@ -58,11 +58,11 @@ def batches_with_wrong_times(spans: Sequence[tuple[Micros, Micros]]) -> frozense
     if before_us > later[0] + CLOCK_TOLERANCE_US:
         return frozenset((0,))
     found = set[int]()
-    for place, (oldest_us, newest_us) in enumerate(spans[1:], 1):
+    for index, (oldest_us, newest_us) in enumerate(spans[1:], 1):
         # A jump is implausible only if it exceeds both the earlier and the later batches; a freeze explains either one.
-        after_us = later[place] + CLOCK_TOLERANCE_US if place < len(later) else before_us + LAST_TIME_TOLERANCE_US
+        after_us = later[index] + CLOCK_TOLERANCE_US if index < len(later) else before_us + LAST_TIME_TOLERANCE_US
         if oldest_us < opened_us - CLOCK_TOLERANCE_US or newest_us > max(before_us + CLOCK_TOLERANCE_US, after_us):
-            found.add(place)
+            found.add(index)
         else:
             before_us = max(before_us, newest_us)
     return frozenset(found)

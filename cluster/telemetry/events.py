@@ -314,7 +314,12 @@ RECORDER = "recorder"
 
 
 class CommandDone(msgspec.Struct, frozen=True, array_like=True, tag="cmd"):
-    """The response to a command. `answer` is one line for display; the last three fields mirror `CommandResult`."""
+    """The response to a command. `answer` is one line for display; the last three fields mirror `CommandResult`.
+
+    Attributes:
+        seat: The name of the client that submitted the command.
+        text: The command.
+    """
 
     at_us: Micros
     seat: str
@@ -404,6 +409,8 @@ class Heartbeat(msgspec.Struct, frozen=True, array_like=True, tag="tick"):
 
 
 class LabClosed(msgspec.Struct, frozen=True, array_like=True, tag="closed"):
+    """The lab stopped, for the reason `why`. `clean` is true for an orderly shutdown."""
+
     at_us: Micros
     clean: bool
     why: str

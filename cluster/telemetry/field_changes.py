@@ -14,7 +14,12 @@ TIMES: Final = tuple(field.endswith("_us") for field in FIELDS)
 
 
 class FieldTracker:
-    """The last reported fields of one node. `raw` has times on the node's clock; `shown` has them without skew."""
+    """The last reported field values of one node.
+
+    Attributes:
+        raw: The values with times on the node's own clock.
+        shown: The same values with the clock skew subtracted from the times.
+    """
 
     __slots__ = ("raw", "shown")
 
@@ -24,15 +29,15 @@ class FieldTracker:
 
     def changes(self, raw: tuple[Value, ...], ahead_us: Micros) -> tuple[FieldChange, ...]:
         """Return the changes since the last call. `raw` comes from `read_fields`; `ahead_us` is the clock skew."""
-        known = self.raw
-        if raw == known:
+        previous = self.raw
+        if raw == previous:
             return ()
         changes = []
-        for at, (before, after) in enumerate(zip(known, raw, strict=True)):
+        for index, (before, after) in enumerate(zip(previous, raw, strict=True)):
             if before != after:
-                shown = after - ahead_us if TIMES[at] and isinstance(after, int) else after
-                changes.append(FieldChange(FIELDS[at], self.shown[at], shown))
-                self.shown[at] = shown
+                shown = after - ahead_us if TIMES[index] and isinstance(after, int) else after
+                changes.append(FieldChange(FIELDS[index], self.shown[index], shown))
+                self.shown[index] = shown
         self.raw = raw
         return tuple(changes)
 

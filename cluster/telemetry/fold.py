@@ -185,9 +185,9 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
         view = begin_leader_term(view, event)
         return _add_log_line(view, event.at_us, event.node, "LEADER", f"term {event.term}: {event.why}")
     if event.role in ("candidate", "precandidate"):
-        wanted = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
+        election_term = event.term + (event.role == "precandidate")  # a pre-candidate has not incremented its term yet
         role = "pre-candidate" if event.role == "precandidate" else "candidate"
-        return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {wanted}: {event.why}")
+        return _add_log_line(view, event.at_us, event.node, "ELECT", f"{role} for term {election_term}: {event.why}")
     after = resign(
         end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
         event.node,
@@ -196,8 +196,8 @@ def _role_taken(view: ClusterView, event: e.RoleTaken) -> ClusterView:
     )
     if after is view:
         return view
-    led = next(leader_term.term for leader_term in reversed(after.reigns) if leader_term.node == event.node)
-    return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led}: {event.why}")
+    led_term = next(leader_term.term for leader_term in reversed(after.reigns) if leader_term.node == event.node)
+    return _add_log_line(after, event.at_us, event.node, "RESIGN", f"term {led_term}: {event.why}")
 
 
 def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
@@ -205,24 +205,24 @@ def _update_role(view: ClusterView, event: e.RoleTaken) -> ClusterView:
     node = view.nodes.get(event.node)
     if node is None or node.state is None or event.at_us <= node.state.at_us:
         return view
-    leads = event.role == Role.LEADER
+    is_leader = event.role == Role.LEADER
     state = replace(
         node.state,
         role=event.role,
         term=event.term,
         leader=event.leader,
         # A new leader has just heard from a quorum. Its next state reports follower progress.
-        quorum_age_us=0 if leads else -1,
-        progress=node.state.progress if leads else (),
+        quorum_age_us=0 if is_leader else -1,
+        progress=node.state.progress if is_leader else (),
     )
     return _replace_node(view, event.node, state=state)
 
 
 def _vote_given(view: ClusterView, event: e.VoteGiven) -> ClusterView:
     view = replace(view, votes=(*view.votes, event)[-VOTES_MAX:])
-    asked = "pre-vote" if event.pre else "vote"
-    answer = "grants" if event.granted else "rejects"
-    text = f"{answer} {asked} for {event.candidate} in term {event.term}"
+    vote_kind = "pre-vote" if event.pre else "vote"
+    decision = "grants" if event.granted else "rejects"
+    text = f"{decision} {vote_kind} for {event.candidate} in term {event.term}"
     if event.granted and not event.pre and _disk_hangs(view, event.node):
         text += " (response waits for fsync)"
     if not event.granted:
@@ -262,13 +262,19 @@ def _group_changed(view: ClusterView, event: e.GroupChanged) -> ClusterView:
     stale = known is not None and (known.term, known.index, known.committed) > reported
     if stale and event.index:
         return view
-    now = event.membership
-    view = replace(view, group=event, lab=replace(lab, voters=now.voters, quorum=len(now.voters) // 2 + 1))
+    membership = event.membership
+    view = replace(
+        view, group=event, lab=replace(lab, voters=membership.voters, quorum=len(membership.voters) // 2 + 1)
+    )
     before = Membership(lab.voters) if known is None else known.membership
-    if before == now and (known is None or known.committed == event.committed):
+    if before == membership and (known is None or known.committed == event.committed):
         return view
     return _add_log_line(
-        view, event.at_us, event.node, "GROUP", f"voters {now}{'' if event.committed else ' (not yet committed)'}"
+        view,
+        event.at_us,
+        event.node,
+        "GROUP",
+        f"voters {membership}{'' if event.committed else ' (not yet committed)'}",
     )
 
 
@@ -337,11 +343,11 @@ def _node_complaint(view: ClusterView, event: e.NodeComplaint) -> ClusterView:
 
 def _fault_began(view: ClusterView, event: e.FaultBegan) -> ClusterView:
     """Record a fault. An update to an active fault's deadline or targets adds no log line."""
-    again = event.id in view.faults
+    is_update = event.id in view.faults
     view = replace(view, faults=keep_newest({**view.faults, event.id: FaultView(fault=event)}, FAULTS_MAX))
     if event.kind == "pause":
         view = apply_pause_change(view, event.targets, event.at_us)
-    if again:
+    if is_update:
         return view
     view = replace(view, faults_total=view.faults_total + 1)
     text = f"{display_command(event.text)}  #{event.id}"
@@ -383,7 +389,7 @@ def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
     return with_new_sample(replace(view, ops=event), event.at_us)
 
 
-def _light_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
+def _check_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
     before = view.lights.get(event.light)
     view = replace(view, lights=keep_newest({**view.lights, event.light: event}, LIGHTS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
@@ -450,7 +456,7 @@ RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.SeatChanged: apply_client_change,
     e.LabKept: lambda view, event: replace(view, kept=True),
     e.OpsCounted: _ops_counted,
-    e.LightChanged: _light_changed,
+    e.LightChanged: _check_changed,
     e.AckedCounted: _acked_counted,
     e.FreezeChanged: _freeze_changed,
     e.Heartbeat: _heartbeat,

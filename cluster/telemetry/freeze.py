@@ -17,8 +17,8 @@ from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 def process_state(view: ClusterView, known: NodeView, event: e.ProcessChanged) -> str:
     """Return the process state to display, ignoring a stop that only the freeze caused."""
-    alone = not view.frozen or _paused_by_fault(view, known.node)
-    return event.state if event.state != "paused" or alone else known.process
+    is_real_pause = not view.frozen or _paused_by_fault(view, known.node)
+    return event.state if event.state != "paused" or is_real_pause else known.process
 
 
 def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Micros) -> ClusterView:
@@ -51,21 +51,21 @@ def apply_freeze_change(view: ClusterView, event: e.FreezeChanged) -> ClusterVie
 
 def _resume_view(view: ClusterView, at_us: Micros) -> ClusterView:
     """End the freeze, shifting timestamps forward by its duration so that ages are preserved."""
-    stood_us = max(0, at_us - view.now_us)
+    frozen_us = max(0, at_us - view.now_us)
     nodes = {
         name: node
         if node.state is None
-        else replace(node, state=replace(node.state, at_us=node.state.at_us + stood_us))
+        else replace(node, state=replace(node.state, at_us=node.state.at_us + frozen_us))
         for name, node in view.nodes.items()
     }
     series = view.series
     if series:
-        series = (*series[:-1], replace(series[-1], at_us=series[-1].at_us + stood_us))
+        series = (*series[:-1], replace(series[-1], at_us=series[-1].at_us + frozen_us))
     waiting = view.waiting
     if waiting.since_us:
-        waiting = replace(waiting, since_us=waiting.since_us + stood_us)
+        waiting = replace(waiting, since_us=waiting.since_us + frozen_us)
     return replace(
-        view, frozen=False, now_us=view.now_us + stood_us, stood_us=0, nodes=nodes, series=series, waiting=waiting
+        view, frozen=False, now_us=view.now_us + frozen_us, stood_us=0, nodes=nodes, series=series, waiting=waiting
     )
 
 

@@ -12,18 +12,18 @@ from cluster.telemetry.control import NOT_SWAPPED
 
 Value = tuple[str | None, ...]
 # A client takes a new process number after each indeterminate operation, and a new range after each restart.
-_PROCESSES_PER_LIFE = 100_000
+_PROCESSES_PER_INCARNATION = 100_000
 _CLIENTS_MAX = 100
 
 
-def first_process(client: str, life: int) -> int:
-    """Return the first process number of a client, such as "c3", in its incarnation `life`."""
-    return (life * _CLIENTS_MAX + int(client[1:])) * _PROCESSES_PER_LIFE
+def first_process(client: str, incarnation: int) -> int:
+    """Return the first process number of a client, such as "c3", in its incarnation `incarnation`."""
+    return (incarnation * _CLIENTS_MAX + int(client[1:])) * _PROCESSES_PER_INCARNATION
 
 
 def client_of(process: int) -> str:
     """Return the name of the client that owns a process number."""
-    return f"c{process // _PROCESSES_PER_LIFE % _CLIENTS_MAX}"
+    return f"c{process // _PROCESSES_PER_INCARNATION % _CLIENTS_MAX}"
 
 
 def invocation_value(operation: Operation) -> Value:
@@ -39,14 +39,14 @@ def completion_fields(operation: Operation, reply: Reply) -> tuple[str, Value, s
     """Return the `(kind, value, error)` of the operation's completion record."""
     if isinstance(operation, Get):
         return ("ok", (reply.value,), "") if reply.outcome == "ok" else ("fail", (), reply.error or reply.outcome)
-    wanted = invocation_value(operation)
+    invoked_value = invocation_value(operation)
     if reply.outcome == "ok":
         if isinstance(operation, Cas) and not reply.swapped:
-            return "fail", wanted, NOT_SWAPPED
-        return "ok", wanted, ""
+            return "fail", invoked_value, NOT_SWAPPED
+        return "ok", invoked_value, ""
     if reply.outcome == "unknown":
-        return "info", wanted, reply.error
-    return "fail", wanted, reply.error or reply.outcome
+        return "info", invoked_value, reply.error
+    return "fail", invoked_value, reply.error or reply.outcome
 
 
 def describe_reply(operation: Operation, reply: Reply, node: NodeId) -> str:

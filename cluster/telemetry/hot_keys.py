@@ -14,6 +14,7 @@ LONGEST_ERA_S: Final = 32
 
 
 def hot_key(run: str, key_generation: int, number: int) -> str:
+    """Return the name of a hot key. `key_generation` is the `ERA` part of the name."""
     return f"{run}/{key_generation}/k{number}"
 
 

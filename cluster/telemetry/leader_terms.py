@@ -1,4 +1,8 @@
-"""Maintains the leadership history (`ClusterView.reigns`) from the role changes that nodes report."""
+"""Maintains the history of leader terms (`ClusterView.reigns`) from the role changes that nodes report.
+
+A term has *ended* once a successor is elected or the leader steps down or exits. The leader has *resigned* only in the
+last two cases, so a partitioned leader resigns after its term has ended.
+"""
 
 from __future__ import annotations
 
@@ -11,26 +15,33 @@ from cluster.telemetry.events import RoleTaken
 from cluster.telemetry.view import LEADER_TERMS_MAX, ClusterView, LeaderTerm
 
 
-def end_leader_terms(view: ClusterView, at_us: Micros, over: Callable[[LeaderTerm], bool]) -> ClusterView:
-    """End, at `at_us`, every open leader term for which `over` is true."""
-    reigns = tuple(replace(r, ended_us=at_us) if not r.ended_us and over(r) else r for r in view.reigns)
-    return view if reigns == view.reigns else replace(view, reigns=reigns)
+def end_leader_terms(view: ClusterView, at_us: Micros, should_end: Callable[[LeaderTerm], bool]) -> ClusterView:
+    """End, at `at_us`, every open leader term for which `should_end` is true."""
+    leader_terms = tuple(
+        replace(term, ended_us=at_us) if not term.ended_us and should_end(term) else term for term in view.reigns
+    )
+    return view if leader_terms == view.reigns else replace(view, reigns=leader_terms)
 
 
 def resign(view: ClusterView, node: NodeId, at_us: Micros, why: str) -> ClusterView:
     """Record that the node stepped down. Return the same view if it already had, or never led."""
-    place = next((place for place in range(len(view.reigns) - 1, -1, -1) if view.reigns[place].node == node), -1)
-    if place < 0 or view.reigns[place].resigned_us or view.reigns[place].began_us > at_us:
+    index = next((index for index in range(len(view.reigns) - 1, -1, -1) if view.reigns[index].node == node), -1)
+    if index < 0 or view.reigns[index].resigned_us or view.reigns[index].began_us > at_us:
         return view
-    resigned = replace(view.reigns[place], resigned_us=at_us, why=why)
-    return replace(view, reigns=(*view.reigns[:place], resigned, *view.reigns[place + 1 :]))
+    resigned = replace(view.reigns[index], resigned_us=at_us, why=why)
+    return replace(view, reigns=(*view.reigns[:index], resigned, *view.reigns[index + 1 :]))
 
 
 def was_paused(view: ClusterView, node: NodeId, at_us: Micros) -> bool:
     """Return whether the node's process was paused at `at_us`, according to the retained log."""
-    known = ("START", "UP", "PAUSE", "DOWN")
+    process_kinds = ("START", "UP", "PAUSE", "DOWN")
     last = next(
-        (line for line in reversed(view.log) if line.node == node and line.kind in known and line.at_us <= at_us), None
+        (
+            line
+            for line in reversed(view.log)
+            if line.node == node and line.kind in process_kinds and line.at_us <= at_us
+        ),
+        None,
     )
     return last is not None and last.kind == "PAUSE"
 

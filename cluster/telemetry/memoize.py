@@ -44,12 +44,12 @@ def memoize_last_per_node(
     """Cache one result per node while its report is the same object and the other positional arguments are equal."""
     cache: dict[NodeId, tuple[Report, tuple[object, ...], Found]] = {}
 
-    def wrapper(report: Report, /, *rest: Rest.args, **named: Rest.kwargs) -> Found:
-        known = cache.get(report.node)
-        if known is not None and known[0] is report and known[1] == rest:
-            return known[2]
-        found = function(report, *rest, **named)
-        cache[report.node] = (report, rest, found)
-        return found
+    def wrapper(report: Report, /, *rest: Rest.args, **kwargs: Rest.kwargs) -> Found:
+        cached = cache.get(report.node)
+        if cached is not None and cached[0] is report and cached[1] == rest:
+            return cached[2]
+        result = function(report, *rest, **kwargs)
+        cache[report.node] = (report, rest, result)
+        return result
 
     return wraps(function)(wrapper)

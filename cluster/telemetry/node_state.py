@@ -32,15 +32,15 @@ class ProcessMetrics(msgspec.Struct, frozen=True):
     skew_us: Micros
 
 
-def build_node_state(replica: Replica, edge: ProcessMetrics, now: Micros, at_us: Micros) -> events.NodeState:
+def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_us: Micros) -> events.NodeState:
     """Build the periodic state. `now` is the node's own, possibly skewed, time; `at_us` is true time."""
     raft = replica.raft
-    leads = replica.role is Role.LEADER
+    is_leader = replica.role is Role.LEADER
     beliefs = _beliefs(replica, now)
     return events.NodeState(
         node=replica.node,
         at_us=at_us,
-        epoch=edge.epoch,
+        epoch=metrics.epoch,
         role=replica.role.value,
         term=raft.term if raft else 0,
         vote=raft.vote if raft else None,
@@ -49,23 +49,23 @@ def build_node_state(replica: Replica, edge: ProcessMetrics, now: Micros, at_us:
         applied=replica.store.applied,
         last_index=raft.last_index if raft else 0,
         log=tuple(events.TermRun(first, term) for first, term in raft.term_runs(TERM_RUNS_MAX)) if raft else (),
-        progress=tuple(events.PeerProgress(*each) for each in raft.progress(now)) if raft and leads else (),
+        progress=tuple(events.PeerProgress(*peer) for peer in raft.progress(now)) if raft and is_leader else (),
         quorum_age_us=raft.quorum_age_us(now) if raft else -1,
         election_in_us=raft.election_in_us(now) if raft else -1,
         reads_waiting=replica.reads_waiting,
         proposals_waiting=replica.proposals_waiting,
-        disk_busy_us=edge.disk_busy_us,
-        fsync_us=edge.fsync_us,
+        disk_busy_us=metrics.disk_busy_us,
+        fsync_us=metrics.fsync_us,
         beliefs=beliefs,
         gossip_rounds=replica.gossip.rounds,
         membership_digest=_membership_digest(replica.node, beliefs),
-        sent=edge.sent,
-        received=edge.received,
-        dropped=edge.dropped,
-        rtt=edge.rtt,
-        cpu_us=edge.cpu_us,
-        telemetry_lost=edge.telemetry_lost,
-        skew_us=edge.skew_us,
+        sent=metrics.sent,
+        received=metrics.received,
+        dropped=metrics.dropped,
+        rtt=metrics.rtt,
+        cpu_us=metrics.cpu_us,
+        telemetry_lost=metrics.telemetry_lost,
+        skew_us=metrics.skew_us,
     )
 
 
@@ -73,15 +73,15 @@ def _beliefs(replica: Replica, now: Micros) -> tuple[events.Belief, ...]:
     gossip = replica.gossip
     return tuple(
         events.Belief(
-            opinion.subject,
-            opinion.phi_tenths,
-            opinion.alive,
-            gossip.generation_of(opinion.subject),
-            gossip.heartbeat_of(opinion.subject),
-            gossip.version_of(opinion.subject),
-            opinion.countdown_us,
+            assessment.subject,
+            assessment.phi_tenths,
+            assessment.alive,
+            gossip.generation_of(assessment.subject),
+            gossip.heartbeat_of(assessment.subject),
+            gossip.version_of(assessment.subject),
+            assessment.countdown_us,
         )
-        for opinion in replica.detector.assessments(now)
+        for assessment in replica.detector.assessments(now)
     )
 
 

@@ -16,15 +16,15 @@ from cluster.telemetry.view import ClusterView, NodeView
 def apply_sides(view: ClusterView, sides: tuple[tuple[NodeId, ...], ...]) -> ClusterView:
     """Apply new sides to the view. The drop counts restart only if the sides differ."""
     if set(map(frozenset, sides)) == set(map(frozenset, view.sides)):
-        return replace(view, sides=sides, nodes=_placed(view.nodes, sides))
+        return replace(view, sides=sides, nodes=_assign_sides(view.nodes, sides))
     counted = {
         name: replace(node, dropped_before=node.state.dropped if node.state is not None else ())
         for name, node in view.nodes.items()
     }
-    return replace(view, sides=sides, nodes=_placed(counted, sides))
+    return replace(view, sides=sides, nodes=_assign_sides(counted, sides))
 
 
-def _placed(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId]]) -> dict[NodeId, NodeView]:
+def _assign_sides(nodes: dict[NodeId, NodeView], sides: Sequence[Sequence[NodeId]]) -> dict[NodeId, NodeView]:
     side_of = {node: number for number, side in enumerate(sides) for node in side}
     return {
         name: node if node.side == side_of.get(name, 0) else replace(node, side=side_of.get(name, 0))

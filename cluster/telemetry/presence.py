@@ -10,13 +10,15 @@ from cluster.telemetry.view import SEATS_MAX, ClusterView
 
 def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
     """Return the view after a client attached or detached."""
-    seats, operators = (tuple(seat for seat in known if seat != event.seat) for known in (view.seats, view.operators))
+    clients, operators = (
+        tuple(client for client in names if client != event.seat) for names in (view.seats, view.operators)
+    )
     if event.joined:
-        seats = (*seats, event.seat)[-SEATS_MAX:]
+        clients = (*clients, event.seat)[-SEATS_MAX:]
         operators = operators if event.observer else (*operators, event.seat)[-SEATS_MAX:]
-    return replace(view, seats=seats, operators=operators)
+    return replace(view, seats=clients, operators=operators)
 
 
-def stops_on_detach(view: ClusterView, seat: str) -> bool:
+def stops_on_detach(view: ClusterView, client: str) -> bool:
     """Return whether the lab stops when this operator detaches."""
-    return not (view.closed or view.kept) and set(view.operators) <= {seat}
+    return not (view.closed or view.kept) and set(view.operators) <= {client}

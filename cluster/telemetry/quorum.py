@@ -45,43 +45,44 @@ class QuorumStatus(msgspec.Struct, frozen=True):
 @memoize_last
 def quorum_statuses(view: ClusterView) -> tuple[QuorumStatus, ...]:
     """Return the status of each side. Without a partition there is one side."""
-    cuts = blocked_links(view)
-    return tuple(_quorum_of_side(view, cuts, frozenset(side)) for side in view.sides or (tuple(view.nodes),))
+    blocked = blocked_links(view)
+    return tuple(_quorum_of_side(view, blocked, frozenset(side)) for side in view.sides or (tuple(view.nodes),))
 
 
-def _quorum_of_side(view: ClusterView, cuts: dict[Pair, int], side: frozenset[NodeId]) -> QuorumStatus:
+def _quorum_of_side(view: ClusterView, blocked: dict[Pair, int], side: frozenset[NodeId]) -> QuorumStatus:
+    """Return the status of one side, checking connectivity, the leader, disks and commit progress in that order."""
     needed = quorum_size(view)
-    there = [voter for voter in voters_of(view) if voter in side and is_running(view.nodes[voter])]
-    together = _largest_connected_group(there, cuts)
-    if len(together) < needed:
-        return QuorumStatus(NO_QUORUM, len(together))
+    running_voters = [voter for voter in voters_of(view) if voter in side and is_running(view.nodes[voter])]
+    connected = _largest_connected_group(running_voters, blocked)
+    if len(connected) < needed:
+        return QuorumStatus(NO_QUORUM, len(connected))
     leader = _leader_among(view, side)
-    answering = reachable_both_ways(leader.node, there, cuts) if leader is not None else []
-    if leader is None or len(answering) < needed:
+    reachable = reachable_both_ways(leader.node, running_voters, blocked) if leader is not None else []
+    if leader is None or len(reachable) < needed:
         return QuorumStatus(
-            NO_LEADER, sum(can_store(view, voter) for voter in together)
+            NO_LEADER, sum(can_store(view, voter) for voter in connected)
         )  # a vote counts once it is on disk
-    storing = [voter for voter in answering if can_store(view, voter)]
-    if len(storing) < needed:
-        stuck = len(answering) - len(storing)
+    writable = [voter for voter in reachable if can_store(view, voter)]
+    if len(writable) < needed:
+        stuck = len(reachable) - len(writable)
         return QuorumStatus(
             NO_WRITES,
-            len(storing),
+            len(writable),
             leader.node,
-            f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, answering)}",
+            f"{stuck} disk{'s' if stuck > 1 else ''} {_disk_fault_verb(view, reachable)}",
         )
     since_us = view.waiting.since_us
     waited_us = lab_us(view, view.now_us) - lab_us(view, since_us) if since_us else 0  # in lab time
     if waited_us >= max(_COMMIT_STALLED_US, 4 * (view.lab.heartbeat_us if view.lab else 0)):
-        return QuorumStatus(NO_WRITES, len(storing), leader.node, f"nothing committed for {waited_us // SECOND} s")
-    return QuorumStatus(QUORUM, len(storing), leader.node)
+        return QuorumStatus(NO_WRITES, len(writable), leader.node, f"nothing committed for {waited_us // SECOND} s")
+    return QuorumStatus(QUORUM, len(writable), leader.node)
 
 
-def _largest_connected_group(voters: list[NodeId], cuts: dict[Pair, int]) -> list[NodeId]:
+def _largest_connected_group(voters: list[NodeId], blocked: dict[Pair, int]) -> list[NodeId]:
     """Return the largest set of `voters` that one of them reaches in both directions."""
-    if not cuts:
+    if not blocked:
         return voters
-    return max((reachable_both_ways(voter, voters, cuts) for voter in voters), key=len, default=[])
+    return max((reachable_both_ways(voter, voters, blocked) for voter in voters), key=len, default=[])
 
 
 def _leader_among(view: ClusterView, side: frozenset[NodeId]) -> NodeState | None:
@@ -148,11 +149,11 @@ def blocked_links(view: ClusterView) -> dict[Pair, int]:
     return {(link.source, link.target): link.lease for link in view.plan.links if link.cut}
 
 
-def reachable_voters(view: ClusterView, cuts: dict[Pair, int], node: NodeId) -> list[NodeId]:
+def reachable_voters(view: ClusterView, blocked: dict[Pair, int], node: NodeId) -> list[NodeId]:
     """Return the running voters that `node` reaches in both directions, including itself if it is one."""
-    return reachable_both_ways(node, [voter for voter in voters_of(view) if is_running(view.nodes[voter])], cuts)
+    return reachable_both_ways(node, [voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)
 
 
-def largest_voter_group(view: ClusterView, cuts: dict[Pair, int]) -> list[NodeId]:
+def largest_voter_group(view: ClusterView, blocked: dict[Pair, int]) -> list[NodeId]:
     """Return the largest set of running voters that any candidate could get votes from."""
-    return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], cuts)
+    return _largest_connected_group([voter for voter in voters_of(view) if is_running(view.nodes[voter])], blocked)

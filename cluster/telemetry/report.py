@@ -42,7 +42,13 @@ class _FaultRecord(msgspec.Struct):
 
 
 class Reporter:
-    """Accumulates a report. Feed it every event and call `document` at any time. `script` tracks submitted lines."""
+    """Accumulates a report. Feed it every event and call `document` at any time.
+
+    Attributes:
+        view: The view after all events so far.
+        script: The submitted script lines and their results.
+        violated: Whether a check failed, a write was lost, or a node crashed because of a defect.
+    """
 
     def __init__(self, initial: ClusterView = EMPTY, script: ScriptTracker | None = None) -> None:
         self.view = initial
@@ -73,12 +79,12 @@ class Reporter:
         self._initial_nodes = initial.lab.nodes if initial.lab else ()
         self._ready |= {name: node.since_us for name, node in initial.nodes.items() if node.process == "up"}
         self._leaders += [e.RoleTaken(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.reigns]
-        for known in initial.faults.values():
-            self._record_fault(known.fault)
+        for active in initial.faults.values():
+            self._record_fault(active.fault)
         for exit in initial.exits:
             self._record_exit(exit)
-        for light in initial.lights.values():
-            self._record_check(light, None)
+        for check in initial.lights.values():
+            self._record_check(check, None)
 
     def feed(self, batch: Iterable[e.Event]) -> None:
         """Record events in arrival order."""
@@ -115,7 +121,7 @@ class Reporter:
                 pass
 
     def _record_fault(self, event: e.FaultBegan) -> None:
-        """A known fault is reported again, with its original start time, when it loses targets."""
+        """Record a new fault, or the targets that a known fault no longer affects."""
         record = self._faults.setdefault(event.id, _FaultRecord(event))
         for node in record.began.targets:
             if node not in event.targets:
@@ -124,7 +130,7 @@ class Reporter:
             self._repetitions.setdefault(repetition_client_name(event.id), False)
 
     def _record_exit(self, exit: e.UnexpectedExit) -> None:
-        """A node that crashes by itself is a violation, as in the simulator. A failure of its disk or port is not."""
+        """Record an exit. A node defect is a violation, as in the simulator; a disk or port failure is not."""
         self._exits.append(exit)
         self.has_failed_process |= exit.by_itself
         self.violated |= (
@@ -160,7 +166,7 @@ class Reporter:
             self._refused.append(entry)
 
     def _record_repetition(self, event: e.CommandDone, entry: Entry) -> None:
-        """List a repetition under `refused` once, and only if it never succeeded."""
+        """Record one execution of an `every`. It is listed under `refused` once, and only if it never succeeded."""
         if event.ok:
             self._repetitions[event.seat] = True
             self._refused_repetitions.pop(event.seat, None)
@@ -181,7 +187,7 @@ class Reporter:
     @property
     def has_leader(self) -> bool:
         """Whether a node announced leadership and has neither exited nor stepped down since."""
-        return any(not reign.ended_us for reign in self.view.reigns)
+        return any(not leader_term.ended_us for leader_term in self.view.reigns)
 
     @property
     def all_ready(self) -> bool:
@@ -193,9 +199,9 @@ class Reporter:
         """The reason why the checks are inconclusive, or "" if they are complete."""
         if self.view.ops is None or not self.view.ops.ok:
             return "no client operation succeeded"
-        blind = [light for light in self.view.lights.values() if light.state == "unknown"]
-        if blind:
-            return f"{display_check(blind[0].light)}: {blind[0].evidence or 'could not be checked'}"
+        inconclusive = [check for check in self.view.lights.values() if check.state == "unknown"]
+        if inconclusive:
+            return f"{display_check(inconclusive[0].light)}: {inconclusive[0].evidence or 'could not be checked'}"
         return "" if self.view.acked is not None else "the acknowledged writes were not verified in time"
 
     def _ms_since_opening(self, at_us: Micros) -> float | None:
@@ -203,14 +209,14 @@ class Reporter:
         return round((at_us - lab.at_us) / 1000, 1) if lab else None
 
     def _verdict(self, event: e.Verdict) -> dict[str, Any]:
-        judged = self.view.verdicts[-1]
+        classified = self.view.verdicts[-1]
         return {
             "observer": event.node,
             "subject": event.subject,
             "at_ms": self._ms_since_opening(event.at_us),
             "phi": event.phi_tenths / 10,
-            "truth": judged.truth,
-            "late_ms": round(judged.late_us / 1000, 1),
+            "truth": classified.truth,
+            "late_ms": round(classified.late_us / 1000, 1),
         }
 
     def document(self) -> dict[str, Any]:
@@ -310,14 +316,14 @@ class Reporter:
         }
 
     def _linearizable(self) -> bool | None:
-        light = self.view.lights.get("linearizable")
-        return None if light is None or light.state == "unknown" else light.state == "ok"
+        check = self.view.lights.get("linearizable")
+        return None if check is None or check.state == "unknown" else check.state == "ok"
 
     def _invariants(self) -> dict[str, Any]:
-        lights = {name: light for name, light in self.view.lights.items() if name not in _NOT_INVARIANTS}
+        checks = {name: check for name, check in self.view.lights.items() if name not in _NOT_INVARIANTS}
         return {
-            "checked": sum(light.checked for light in lights.values()),
-            "states": {name: light.state for name, light in sorted(lights.items())},
+            "checked": sum(check.checked for check in checks.values()),
+            "states": {name: check.state for name, check in sorted(checks.items())},
             "violations": self._violations.items,
         }
 
@@ -332,4 +338,4 @@ class Reporter:
 
 
 def _spread_ms(rumour: Rumour) -> float:
-    return round((max(heard.at_us for heard in rumour.learned) - rumour.began_us) / 1000, 1)
+    return round((max(receipt.at_us for receipt in rumour.learned) - rumour.began_us) / 1000, 1)

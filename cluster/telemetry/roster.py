@@ -1,4 +1,4 @@
-"""Builds the roster against which command targets such as `leader` are resolved.
+"""Builds the roster: the nodes, their roles and their faults, used to resolve command targets such as `leader`.
 
 The supervisor and the dashboard's preview both use it, so they agree on the targets. `leader` is the running node with
 the highest term that claims leadership, never a paused or crashed one.
@@ -15,12 +15,15 @@ STALE_OBSERVER_US: Micros = 2 * SECOND
 
 
 def build_roster(view: ClusterView, draw: int = 0) -> Roster:
-    """Build the roster. `draw` selects the node for `any`; the supervisor samples it from the lab's seed."""
+    """Build the roster from a view.
+
+    `draw` is a random number that selects the node for the target `any`. The supervisor derives it from the lab's seed.
+    """
     return Roster(
         nodes=view.lab.nodes if view.lab else (),
         voters=view.lab.voters if view.lab else (),
-        down=tuple(node for node, known in view.nodes.items() if known.process == "down"),
-        paused=tuple(node for node, known in view.nodes.items() if known.process == "paused"),
+        down=tuple(node for node, node_view in view.nodes.items() if node_view.process == "down"),
+        paused=tuple(node for node, node_view in view.nodes.items() if node_view.process == "paused"),
         leader=leader_of(view),
         faults=tuple(view.faults),
         severed=tuple((link.source, link.target) for link in view.plan.links if link.cut),
@@ -31,19 +34,30 @@ def build_roster(view: ClusterView, draw: int = 0) -> Roster:
 
 def leader_of(view: ClusterView) -> NodeId | None:
     """Return the running leader with the highest term, using periodic states in case a role change was lost."""
-    running = {node for node, known in view.nodes.items() if known.process == "up"}
-    claims = [(reign.term, reign.node) for reign in view.reigns if not reign.ended_us and reign.node in running]
+    running = {node for node, node_view in view.nodes.items() if node_view.process == "up"}
+    claims = [
+        (leader_term.term, leader_term.node)
+        for leader_term in view.reigns
+        if not leader_term.ended_us and leader_term.node in running
+    ]
     # A node's last state may predate its report of stepping down.
-    over = {(reign.term, reign.node): reign.ended_us for reign in view.reigns if reign.ended_us}
+    ended_at = {
+        (leader_term.term, leader_term.node): leader_term.ended_us
+        for leader_term in view.reigns
+        if leader_term.ended_us
+    }
     for node in sorted(running):
         state = view.nodes[node].state
-        if state is not None and state.role == Role.LEADER and state.at_us > over.get((state.term, node), -1):
+        if state is not None and state.role == Role.LEADER and state.at_us > ended_at.get((state.term, node), -1):
             claims.append((state.term, node))
     return max(claims, default=(0, None))[1]
 
 
 def observers(view: ClusterView) -> list[NodeId]:
-    """Return the running nodes whose last state is recent enough to count."""
+    """Return the nodes whose failure detector state is current, for counting how many nodes suspect a peer.
+
+    These are the running nodes that reported their state within the last `STALE_OBSERVER_US`.
+    """
     return [
         name
         for name, node in view.nodes.items()

@@ -33,13 +33,13 @@ def _totals(view: ClusterView) -> Totals:
 
 def _sample(view: ClusterView, old: Totals, new: Totals, now_us: int, span_s: float) -> Sample:
     live = [n.state for n in view.nodes.values() if n.process == "up" and n.state is not None]
-    known = [belief.phi_tenths for state in live for belief in state.beliefs]
+    phi_values = [belief.phi_tenths for state in live for belief in state.beliefs]
     return Sample(
         at_us=now_us,
         ops_per_s=max(0, new.ops - old.ops) / span_s,
         commit_per_s=max(0, new.commit - old.commit) / span_s,
-        phi_max_tenths=max(known, default=0),
+        phi_max_tenths=max(phi_values, default=0),
         gossip_per_s=max(0, new.gossip - old.gossip) / span_s,
         dropped_per_s=max(0, new.dropped - old.dropped) / span_s,
-        has_leader=any(not reign.ended_us for reign in view.reigns),
+        has_leader=any(not leader_term.ended_us for leader_term in view.reigns),
     )

@@ -1,7 +1,8 @@
 """Encodes and decodes the trace records of live nodes. Only the reader of a trace decodes them.
 
-A node reports each turn's input, resulting state and sent messages. It assigns no step or message numbers;
-`cluster.causes` does that when it merges the reports of all nodes.
+A *turn* is the handling of one input by one node. The node captures it as a `Note` (a plain tuple), and the reader
+decodes that to a `TurnReport`. Nodes assign no step or message numbers; `cluster.causes` does that when it merges the
+reports of all nodes.
 
 Encoded reports are untrusted: invalid input raises only `ProtocolError`.
 """
@@ -112,14 +113,14 @@ def encode_turn_reports(notes: Sequence[Note | LossReport]) -> bytes:
 def decode_turn_reports(body: bytes) -> list[TurnReport | LossReport]:
     """Decode a batch of reports. Raise `ProtocolError`."""
     try:
-        return [each if isinstance(each, LossReport) else _decode_turn(each) for each in _decoder.decode(body)]
+        return [packed if isinstance(packed, LossReport) else _decode_turn(packed) for packed in _decoder.decode(body)]
     except (*UNDECODABLE, KeyError) as error:
         raise ProtocolError(f"malformed step report: {error}") from error
 
 
-def _decode_turn(each: _Packed) -> TurnReport:
-    if len(each.fields) not in (0, len(FIELDS)):
-        raise ProtocolError(f"malformed step report: {len(each.fields)} fields")
-    taken = each.kind if each.kind in (START, RECORD) else _INPUTS[each.kind].decode(each.input)
-    reports = tuple([upgrade_report(_REPORTS[kind].decode(raw)) for kind, raw in each.reports])
-    return TurnReport(each.at_us, each.now, taken, each.fields, each.sent, each.writes, reports)
+def _decode_turn(packed: _Packed) -> TurnReport:
+    if len(packed.fields) not in (0, len(FIELDS)):
+        raise ProtocolError(f"malformed step report: {len(packed.fields)} fields")
+    step_input = packed.kind if packed.kind in (START, RECORD) else _INPUTS[packed.kind].decode(packed.input)
+    reports = tuple([upgrade_report(_REPORTS[kind].decode(raw)) for kind, raw in packed.reports])
+    return TurnReport(packed.at_us, packed.now, step_input, packed.fields, packed.sent, packed.writes, reports)

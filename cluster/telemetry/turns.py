@@ -239,7 +239,7 @@ Record = Turn | LostMessage | ExternalEvent | TraceInterrupted
 
 
 def message_kind(message: RaftMessage | GossipMessage, *, beat: bool) -> str:
-    """Return the display name of a message. `beat`: it is a heartbeat, or was sent while handling one."""
+    """Return the display name of a message. Set `beat` for a heartbeat, or a message sent while handling one."""
     plain, special = _KINDS.get(type(message), (GOSSIP, GOSSIP))
     return special if getattr(message, "pre", beat) else plain
 

@@ -28,6 +28,7 @@ def classify_verdict(view: ClusterView, event: Verdict) -> VerdictView:
 
 
 def _truth(view: ClusterView, event: Verdict) -> tuple[str, int]:
+    """Return "true" and the detection latency for a correct conviction, or "false" and 0 for a false positive."""
     subject = view.nodes.get(event.subject)
     if subject is not None and subject.process != "up":
         return "true", _lab_duration_us(view, subject.since_us, event.at_us)

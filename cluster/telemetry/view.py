@@ -43,8 +43,8 @@ RUMOURS_MAX = 8
 EXITS_MAX = 100
 # Higher than a real lab can reach. These limits protect against damaged recordings.
 FAULTS_MAX = 300
-LIGHTS_MAX = 100
-SEATS_MAX = 100
+LIGHTS_MAX = 100  # check statuses
+SEATS_MAX = 100  # attached clients
 SPEEDS_MAX = 64
 
 
@@ -63,7 +63,7 @@ class NodeView(msgspec.Struct, frozen=True):
     state: NodeState | None = None
     cpu_percent: float = 0.0  # of one core, over the last interval
     frozen_us: Micros = 0  # the last clock gap it noticed
-    complaints: int = 0
+    complaints: int = 0  # the number of warnings that it reported
     last_complaint: str = ""
     # The value of `state.dropped` when the current partition started.
     dropped_before: tuple[tuple[NodeId, int], ...] = ()
@@ -76,6 +76,8 @@ class FaultView(msgspec.Struct, frozen=True):
 
 
 class PastFault(msgspec.Struct, frozen=True):
+    """A fault that has ended. `why` and `residue` are as in `FaultEnded`."""
+
     fault: FaultBegan
     ended_us: Micros
     why: str
@@ -210,8 +212,8 @@ class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
             return self
         if leader.last_index <= leader.commit and not leader.proposals_waiting:
             return CommitProgress(leader.term, leader.commit)
-        moves = leader.commit > self.commit or not self.since_us
-        return CommitProgress(leader.term, leader.commit, leader.at_us if moves else self.since_us)
+        has_advanced = leader.commit > self.commit or not self.since_us
+        return CommitProgress(leader.term, leader.commit, leader.at_us if has_advanced else self.since_us)
 
 
 class ClusterView(msgspec.Struct, frozen=True):
@@ -226,28 +228,28 @@ class ClusterView(msgspec.Struct, frozen=True):
     faults: dict[int, FaultView] = {}
     past_faults: tuple[PastFault, ...] = ()
     exits: tuple[UnexpectedExit, ...] = ()
-    reigns: tuple[LeaderTerm, ...] = ()
+    reigns: tuple[LeaderTerm, ...] = ()  # leader terms, oldest first
     votes: tuple[VoteGiven, ...] = ()
-    verdicts: tuple[VerdictView, ...] = ()
+    verdicts: tuple[VerdictView, ...] = ()  # failure detector decisions
     rumours: tuple[Rumour, ...] = ()
     ops: OpsCounted | None = None
     acked: AckedCounted | None = None
-    lights: dict[str, LightChanged] = {}
+    lights: dict[str, LightChanged] = {}  # the latest status of each check, by name
     log: tuple[LogLine, ...] = ()
     log_total: int = 0
     series: tuple[Sample, ...] = ()
     frozen: bool = False
-    seats: tuple[str, ...] = ()
+    seats: tuple[str, ...] = ()  # the names of the attached clients
     last_command: str = ""
     last_answer: str = ""
     last_ok: bool = True
     lost: int = 0  # telemetry known to be missing
     closed: str = ""  # why the lab ended, "" while it runs
-    clean: bool = True
+    clean: bool = True  # whether the shutdown was orderly
     totals: Totals = Totals()
     speeds: tuple[Speed, ...] = ()  # changes to the pace of lab time, oldest first
     until: str = ""  # the condition on which the lab will freeze, such as "role leader"
-    waiting: CommitProgress = CommitProgress()
+    waiting: CommitProgress = CommitProgress()  # used to detect stalled commits
     stood_us: Micros = 0  # duration of the current freeze
     operators: tuple[str, ...] = ()  # the attached clients (`seats`) that may send commands
     kept: bool = False  # the lab keeps running after they detach

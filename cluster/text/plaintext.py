@@ -94,9 +94,9 @@ def decode_text(data: bytes, strays: bool = False) -> str:
 
     With `strays`, invalid UTF-8 bytes are kept as `UNDECODABLE_BYTE`, for a parser that knows where they are harmless.
     """
-    for start, what in _ARCHIVES:
+    for start, description in _ARCHIVES:
         if data.startswith(start):
-            raise TextDecodeError(1, f"this file is {what}: unpack it first (only gzip is read directly)")
+            raise TextDecodeError(1, f"this file is {description}: unpack it first (only gzip is read directly)")
     encoding, begin = _encoding(data)
     _reject_mixed_encodings(data, encoding)
     try:

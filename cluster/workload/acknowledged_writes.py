@@ -18,6 +18,7 @@ class AcknowledgedWrites:
         self.total = 0  # all acknowledgements, including superseded ones
 
     def acknowledge(self, slot: str, number: int) -> None:
+        """Record that the write of `number` to the key `slot` was acknowledged."""
         assert number > self._acked.get(slot, 0), "each slot has one writer and increasing numbers"
         self._acked[slot] = number
         self.total += 1

@@ -69,6 +69,7 @@ class Client:
             await self._run_operation(self._chooser.next(now_us(), self._pace.rate))
 
     async def _run_operation(self, chosen: ChosenOperation) -> None:
+        """Run one operation, and send its invocation and completion records to the supervisor."""
         began_us = loop_time_us()
         self._send_history_line(
             self._history_line(
@@ -78,9 +79,9 @@ class Client:
         await self._link.drain()
         reply, node = await self._send_operation(chosen.operation)
         ended_us = now_us()
-        took_us = loop_time_us() - began_us
+        latency_us = loop_time_us() - began_us
         kind, value, error = completion_fields(chosen.operation, reply)
-        latencies = (took_us,) if reply.outcome == "ok" else ()
+        latencies = (latency_us,) if reply.outcome == "ok" else ()
         self._send_history_line(self._history_line(chosen.operation, kind, value, ended_us, node, error), latencies)
         if kind == "info":
             self._process += 1
@@ -116,8 +117,8 @@ class Client:
 
     # ---- supervisor messages ----------------------------------------------------------------------------------------
 
-    def handle_message(self, order: MessageToClient) -> None:
-        match order:
+    def handle_message(self, message: MessageToClient) -> None:
+        match message:
             case SetRate(rate=rate):
                 self._pace.set(rate)
             case MembersChanged(members=members, voters=voters):
@@ -126,7 +127,7 @@ class Client:
             case CountAcked(request=request):
                 self._tasks.create_task(self._count_acknowledged(request))
             case RunOnce():
-                self._tasks.create_task(self._run_once(order))
+                self._tasks.create_task(self._run_once(message))
 
     async def _count_acknowledged(self, request: int) -> None:
         """Scan this client's slots and report lost writes, or an incomplete result if every attempt fails."""
@@ -151,14 +152,15 @@ class Client:
             await asyncio.sleep(_COUNT_PAUSE_S)
         self._link.send(AckedCountResult(request, acknowledged.total, 0, (), complete=False))
 
-    async def _run_once(self, order: RunOnce) -> None:
-        operation = Put(order.key, order.value) if order.verb == "put" else Get(order.key, order.mode)
+    async def _run_once(self, message: RunOnce) -> None:
+        """Run an operator's `put` or `get`, and send the result to the supervisor."""
+        operation = Put(message.key, message.value) if message.verb == "put" else Get(message.key, message.mode)
         if reason := validation_error(operation):
-            self._link.send(RunOnceResult(order.request, "fail", reason))
+            self._link.send(RunOnceResult(message.request, "fail", reason))
             return
         if isinstance(operation, Put):
-            reply, node = await self._operator_client.write(operation, order.within_us)
+            reply, node = await self._operator_client.write(operation, message.within_us)
         else:
-            reply, node = await self._operator_client.read(operation, order.within_us)
+            reply, node = await self._operator_client.read(operation, message.within_us)
         value = reply.value if isinstance(operation, Get) else None
-        self._link.send(RunOnceResult(order.request, reply.outcome, describe_reply(operation, reply, node), value))
+        self._link.send(RunOnceResult(message.request, reply.outcome, describe_reply(operation, reply, node), value))

@@ -46,9 +46,9 @@ class Connection:
                 if len(connection.waiting) >= INFLIGHT_MAX:
                     return Reply("fail", error="too many requests in flight")
                 self._next_id += 1
-                answer = connection.ask(self._next_id, operation)
+                reply_future = connection.ask(self._next_id, operation)
                 sent = True
-                return await answer
+                return await reply_future
         except TimeoutError:
             return Reply("unknown", error="timeout") if sent else Reply("fail", error="no connection in time")
         except OSError as error:
@@ -110,12 +110,12 @@ class _NodeConnection(asyncio.Protocol):
         """Send one request. Raises `ProtocolError`, with nothing sent, when it is too large."""
         frame = wire.CLIENT.encode(wire.ClientRequest(request_id, operation))
         assert self._transport is not None, "a request needs an accepted connection"
-        answer: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-        self.waiting[request_id] = answer
+        reply_future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        self.waiting[request_id] = reply_future
         # This also runs if the caller times out, so a late reply is ignored.
-        answer.add_done_callback(lambda _: self.waiting.pop(request_id, None))
+        reply_future.add_done_callback(lambda _: self.waiting.pop(request_id, None))
         self._transport.write(frame)
-        return answer
+        return reply_future
 
     def watch(self, request_id: int, watch: Watch) -> WatchStream:
         stream = self.streams[request_id] = WatchStream(request_id, lambda operation: self._send(request_id, operation))
@@ -165,9 +165,9 @@ class _NodeConnection(asyncio.Protocol):
         stream = self.streams.get(message.id)
         if stream is not None and not stream.feed(message.reply):
             del self.streams[message.id]
-        answer = self.waiting.pop(message.id, None)
-        if answer is not None and not answer.done():
-            answer.set_result(message.reply)
+        reply_future = self.waiting.pop(message.id, None)
+        if reply_future is not None and not reply_future.done():
+            reply_future.set_result(message.reply)
 
     def _fail(self, error: ProtocolError) -> None:
         """Fail a pending handshake with `error`, and end all pending requests and streams as unknown."""
@@ -176,9 +176,9 @@ class _NodeConnection(asyncio.Protocol):
             self.accepted.exception()  # mark it as retrieved, because there may be no waiter left
         waiting = self.waiting
         self.waiting = {}
-        for answer in waiting.values():
-            if not answer.done():
-                answer.set_result(Reply("unknown", error="connection lost"))
+        for reply_future in waiting.values():
+            if not reply_future.done():
+                reply_future.set_result(Reply("unknown", error="connection lost"))
         streams = self.streams
         self.streams = {}
         for stream in streams.values():

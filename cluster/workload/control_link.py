@@ -21,12 +21,14 @@ MessageToClient = SetRate | CountAcked | RunOnce | MembersChanged
 
 
 class SupervisorLink(asyncio.Protocol):
-    """Calls `obey` for each message, and `end` when the connection closes or a message is invalid."""
+    """Calls `on_message` for each message, and `on_close` when the connection closes or a message is invalid."""
 
-    def __init__(self, client: str, obey: Callable[[MessageToClient], None], end: Callable[[], None]) -> None:
+    def __init__(
+        self, client: str, on_message: Callable[[MessageToClient], None], on_close: Callable[[], None]
+    ) -> None:
         self._client = client
-        self._obey = obey
-        self._end = end
+        self._obey = on_message
+        self._end = on_close
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
         self._is_buffer_empty = asyncio.Event()

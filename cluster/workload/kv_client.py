@@ -48,8 +48,8 @@ class LeaseLost(Exception):
 class KeyValueClient:
     """A client over one router. Writes may be concurrent, and share a session if `policy` allows retries."""
 
-    def __init__(self, route: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
-        self._route = route
+    def __init__(self, router: Router, policy: ClientPolicy = ClientPolicy(), timeout_us: Micros = 1_000 * MS) -> None:
+        self._route = router
         self._timeout_us = timeout_us
         self._retries = RetrySession(policy)
         self._session_lock = asyncio.Lock()
@@ -76,18 +76,18 @@ class KeyValueClient:
         attempts = 0 if within_us else self._retries.attempts
         if attempts == 1:
             return await self._route.request(write, self._timeout_us)
-        ends_us = loop_time_us() + (within_us or self._timeout_us)
-        reply, node = await self._write_in_session(write, ends_us, attempts)
+        deadline_us = loop_time_us() + (within_us or self._timeout_us)
+        reply, node = await self._write_in_session(write, deadline_us, attempts)
         if (reply.outcome, reply.error) == ("fail", NO_SESSION):
             # The old session expired while idle.
-            reply, node = await self._write_in_session(write, ends_us, attempts)
+            reply, node = await self._write_in_session(write, deadline_us, attempts)
         return reply, node
 
-    async def _write_in_session(self, write: Write, ends_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
+    async def _write_in_session(self, write: Write, deadline_us: Micros, attempts: int) -> tuple[Reply, NodeId]:
         async with self._session_lock:
             if self._retries.needs_session:
                 reply, node = await self._retry_until_answered(
-                    self._retries.open_session_request, ends_us, min(attempts, 1)
+                    self._retries.open_session_request, deadline_us, min(attempts, 1)
                 )
                 if not self._retries.handle_open_reply(reply):
                     # The write itself was never sent.
@@ -95,7 +95,7 @@ class KeyValueClient:
         pending = self._retries.begin(write)
         try:
             reply, node = await self._retry_until_answered(
-                lambda: self._retries.build_request(pending), ends_us, attempts
+                lambda: self._retries.build_request(pending), deadline_us, attempts
             )
         finally:
             self._retries.finish(pending)
@@ -104,30 +104,31 @@ class KeyValueClient:
         return reply, node
 
     async def _retry_until_answered(
-        self, ask: Callable[[], Operation], ends_us: Micros, attempts: int
+        self, build_request: Callable[[], Operation], deadline_us: Micros, attempts: int
     ) -> tuple[Reply, NodeId]:
-        """Retry until the store responds or `ends_us` passes, at most `attempts` times (0 for no limit)."""
+        """Retry until the store responds or `deadline_us` passes, at most `attempts` times (0 for no limit)."""
         attempt = 0
-        unsure = False
+        may_have_applied = False
         while True:
             attempt = attempt + 1
-            left_us = ends_us - loop_time_us()
-            share_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
-            reply, node = await self._route.request(ask(), max(_SHORTEST_ATTEMPT_US, share_us))
+            left_us = deadline_us - loop_time_us()
+            attempt_timeout_us = left_us // (attempts - attempt + 1) if attempts else min(left_us, self._timeout_us)
+            reply, node = await self._route.request(build_request(), max(_SHORTEST_ATTEMPT_US, attempt_timeout_us))
             if reply.error == NO_SESSION:
                 # The failure is definite only if no earlier attempt may have been applied.
-                return (reply if unsure else Reply("fail", error=NO_SESSION)), node
+                return (reply if may_have_applied else Reply("fail", error=NO_SESSION)), node
             if reply.outcome == "ok" or self._is_final(reply):
                 return reply, node
-            unsure = unsure or reply.outcome == "unknown"
-            if attempt == attempts or loop_time_us() + _PAUSE_US >= ends_us:
-                return (Reply("unknown", error=reply.error, leader=reply.leader) if unsure else reply), node
+            may_have_applied = may_have_applied or reply.outcome == "unknown"
+            if attempt == attempts or loop_time_us() + _PAUSE_US >= deadline_us:
+                return (Reply("unknown", error=reply.error, leader=reply.leader) if may_have_applied else reply), node
             await asyncio.sleep(_PAUSE_US / 1e6)
 
     def _is_final(self, reply: Reply) -> bool:
-        """Return whether a failure covers all attempts. The store's does; a node's rejection covers only one.
+        """Return whether a failure is definite for all attempts of the request.
 
-        A client with the blind-retry bug treats every failure as final.
+        A failure from the store is, but a node's rejection applies only to one attempt. A client with the blind-retry
+        bug treats every failure as final.
         """
         return reply.outcome == "fail" and (reply.revision > 0 or self._retries.without_session)
 
@@ -170,16 +171,16 @@ class KeyValueClient:
 class Lease:
     """A granted lease, and the deadline until which its holder may rely on it."""
 
-    def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, good_until_us: Micros) -> None:
+    def __init__(self, client: KeyValueClient, lease: int, ttl_us: Micros, valid_until_us: Micros) -> None:
         self.id = lease
         self._client = client
         self._ttl_us = ttl_us
-        self._good_until_us = good_until_us
+        self._valid_until_us = valid_until_us
 
     @property
     def left_us(self) -> Micros:
         """The remaining time for which the lease is valid without a renewal."""
-        return max(0, self._good_until_us - now_us())
+        return max(0, self._valid_until_us - now_us())
 
     async def keep_alive(self) -> None:
         """Renew the lease three times per TTL until cancelled. Raise `LeaseLost` when the holder must stop."""
@@ -188,11 +189,11 @@ class Lease:
             sent_us = now_us()
             reply = await self._client.request(KeepAlive(self.id))
             if reply.outcome == "ok":
-                self._good_until_us = sent_us + self._ttl_us
+                self._valid_until_us = sent_us + self._ttl_us
             elif not self.left_us or reply.revision:
                 raise LeaseLost(reply.error)
 
     async def revoke(self) -> Reply:
         """Revoke the lease, which deletes the keys attached to it."""
-        self._good_until_us = 0
+        self._valid_until_us = 0
         return await self._client.request(Revoke(self.id))

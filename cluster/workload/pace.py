@@ -24,6 +24,7 @@ class Pace:
             self._changed.set()
 
     async def wait(self) -> None:
+        """Wait until the next operation is due."""
         loop = asyncio.get_running_loop()
         while True:
             self._changed.clear()

@@ -42,31 +42,31 @@ class Router:
     async def request(self, operation: Operation, timeout_us: Micros) -> tuple[Reply, NodeId]:
         """Send an operation, following redirects. Return the reply and the last node tried."""
         reply = Reply("fail", error="nobody was asked")
-        asked = self.target
+        recipient = self.target
         for _ in range(_REDIRECTS_MAX + 1):
-            asked = self.target
-            reply = await self._connections[asked].request(operation, max(timeout_us, _SHORTEST_TIMEOUT_US))
+            recipient = self.target
+            reply = await self._connections[recipient].request(operation, max(timeout_us, _SHORTEST_TIMEOUT_US))
             if reply.outcome == "ok":
                 if self._unresponsive_nodes:
                     self._unresponsive_nodes.clear()
-                return reply, asked
-            if reply.outcome == "unknown" or not self._connections[asked].connected:
-                self._unresponsive_nodes.add(asked)
-                self.target = self._choose_node(excluding=asked)
-                return reply, asked
-            if reply.leader == asked or reply.leader not in self._connections:
-                self.target = self._choose_node(excluding=asked)
-                return reply, asked
+                return reply, recipient
+            if reply.outcome == "unknown" or not self._connections[recipient].connected:
+                self._unresponsive_nodes.add(recipient)
+                self.target = self._choose_node(excluding=recipient)
+                return reply, recipient
+            if reply.leader == recipient or reply.leader not in self._connections:
+                self.target = self._choose_node(excluding=recipient)
+                return reply, recipient
             self.target = reply.leader
-        return reply, asked
+        return reply, recipient
 
     async def watch(self, watch: Watch, timeout_us: Micros) -> WatchStream:
         """Start a watch on the current target; any voter can serve it. If connecting fails, change the target."""
-        asked = self.target
-        stream = await self._connections[asked].watch(watch, max(timeout_us, _SHORTEST_TIMEOUT_US))
-        if not self._connections[asked].connected:
-            self._unresponsive_nodes.add(asked)
-            self.target = self._choose_node(excluding=asked)
+        recipient = self.target
+        stream = await self._connections[recipient].watch(watch, max(timeout_us, _SHORTEST_TIMEOUT_US))
+        if not self._connections[recipient].connected:
+            self._unresponsive_nodes.add(recipient)
+            self.target = self._choose_node(excluding=recipient)
         return stream
 
     def _choose_node(self, excluding: NodeId | None) -> NodeId:

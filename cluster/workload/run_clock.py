@@ -28,10 +28,10 @@ def install_clock(clock: LabClock) -> None:
     _ProcessClock.clock = clock
 
 
-def loop_with_lab_clock(path: str, otherwise: LoopFactory = asyncio.new_event_loop) -> LoopFactory:
-    """Install the lab clock at `path` and return a factory for loops that use it; without a path, `otherwise`."""
+def loop_with_lab_clock(path: str, fallback: LoopFactory = asyncio.new_event_loop) -> LoopFactory:
+    """Install the lab clock at `path` and return a factory for loops that use it, or `fallback` if `path` is ""."""
     if not path:
-        return otherwise
+        return fallback
     clock = LabClock(path)
     install_clock(clock)
     return lambda: LabLoop(clock)
@@ -43,16 +43,19 @@ def has_lab_clock() -> bool:
 
 
 def now_us() -> Micros:
-    true_us = monotonic.now_us()
-    return true_us if _ProcessClock.clock is None else _ProcessClock.clock.now(true_us)
+    """Return the run's monotonic time: lab time if a lab clock is installed, else machine time."""
+    machine_us = monotonic.now_us()
+    return machine_us if _ProcessClock.clock is None else _ProcessClock.clock.now(machine_us)
 
 
-def to_run_time_us(true_us: Micros) -> Micros:
+def to_run_time_us(machine_us: Micros) -> Micros:
     """Convert a machine timestamp, such as one from another process, to the run's time."""
-    return true_us if _ProcessClock.clock is None else _ProcessClock.clock.past_lab_time(true_us)
+    return machine_us if _ProcessClock.clock is None else _ProcessClock.clock.past_lab_time(machine_us)
 
 
 def wall_us() -> Micros:
     """Return the wall-clock time, excluding the time for which the run was frozen."""
-    true_us = monotonic.now_us()
-    return time.time_ns() // 1_000 - (0 if _ProcessClock.clock is None else true_us - _ProcessClock.clock.now(true_us))
+    machine_us = monotonic.now_us()
+    return time.time_ns() // 1_000 - (
+        0 if _ProcessClock.clock is None else machine_us - _ProcessClock.clock.now(machine_us)
+    )

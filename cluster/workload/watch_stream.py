@@ -31,11 +31,11 @@ class WatchStream:
 
     def feed(self, reply: Reply) -> bool:
         """Queue a reply from the connection, and return whether the stream continues."""
-        goes_on = isinstance(reply.body, Changes)
-        if goes_on and self._waiting.qsize() > CREDIT:
+        continues = isinstance(reply.body, Changes)
+        if continues and self._waiting.qsize() > CREDIT:
             raise ProtocolError("a node sent more unacknowledged watch batches than allowed")
         self._waiting.put_nowait(reply)
-        return goes_on
+        return continues
 
     def close(self) -> None:
         """Request cancellation. The confirmation arrives as the stream's final reply."""

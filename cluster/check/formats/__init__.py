@@ -54,18 +54,18 @@ def detect_format(text: str) -> str:
     raise Malformed(number, f"unrecognized format in {line.strip()[:40]!r}: expected one of {known}")
 
 
-def entries(text: str, name: str = "", passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+def entries(text: str, name: str = "", skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Parse a history in the format `name`, which is detected if empty. Raise `Malformed`.
 
-    `passed` counts skipped input by reason.
+    `skipped` counts skipped input by reason.
     """
     text = _uncoloured(text)
-    return FORMATS[name or detect_format(text)](text, SkipReasons() if passed is None else passed)
+    return FORMATS[name or detect_format(text)](text, SkipReasons() if skipped is None else skipped)
 
 
-def read(text: str, name: str = "", passed: SkipReasons | None = None) -> list[HistoryEntry]:
+def read(text: str, name: str = "", skipped: SkipReasons | None = None) -> list[HistoryEntry]:
     """Parse a history into a list; see `entries`."""
-    return list(entries(text, name, passed))
+    return list(entries(text, name, skipped))
 
 
 def _uncoloured(text: str) -> str:

@@ -127,16 +127,16 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
     stack: list[_OpenBracket] = []
     at = 0
     line = 1
-    began = 1
+    start_line = 1
     base = 0  # stack depth of the top-level sequence being flattened, or 0
-    known: dict[str, Any] = {}
+    atom_cache: dict[str, Any] = {}
     value_start = 0
     while True:
         flat = _FLAT.match(text, at, at + HISTORY_RECORD_CHARS_MAX) if inside and len(stack) == base else None
         if flat is not None:
             line += text.count("\n", at, flat.start(1))
             at = flat.end()
-            yield _flat_map(flat[1], line, known), line, at
+            yield _flat_map(flat[1], line, atom_cache), line, at
             line += flat[1].count("\n")
             continue
         token = _TOKEN.match(text, at)
@@ -147,9 +147,9 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
         if kind == "end":
             break
         if len(stack) <= base:
-            began = line
+            start_line = line
             value_start = token.start(kind)
-        _check_record_length(token.end() - value_start, began)
+        _check_record_length(token.end() - value_start, start_line)
         found = _take_token(stack, kind, token[kind], line)
         line += text.count("\n", token.start(kind), token.end())
         at = token.end()
@@ -158,7 +158,7 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
             and kind == "open"
             and not base
             and token[kind] in _SEQUENCES
-            and all(one.kind == "tag" for one in stack[:-1])
+            and all(frame.kind == "tag" for frame in stack[:-1])
         ):
             base = len(stack)
         elif len(stack) < base:
@@ -168,7 +168,7 @@ def _top_level_values(text: str, inside: bool) -> Iterator[tuple[Any, int, int]]
             found = stack[-1].items
             stack[-1].items = []
         for value in found:
-            yield value, began, at
+            yield value, start_line, at
     if stack:
         raise EdnError(stack[-1].line, f"{stack[-1].tag or stack[-1].kind} is never closed")
 
@@ -186,8 +186,8 @@ def parse_single_value(text: str) -> Any:
     return found[0][0]
 
 
-def _flat_map(text: str, line: int, known: dict[str, Any]) -> dict[str, Any]:
-    """Parse a map that matches `_FLAT`. `known` caches parsed keywords and constants."""
+def _flat_map(text: str, line: int, atom_cache: dict[str, Any]) -> dict[str, Any]:
+    """Parse a map that matches `_FLAT`. `atom_cache` caches parsed keywords and constants."""
     pairs = _PAIR.findall(text)
     found: dict[str, Any] = {}
     for key, value in pairs:
@@ -195,14 +195,14 @@ def _flat_map(text: str, line: int, known: dict[str, Any]) -> dict[str, Any]:
             found[key] = value[1:-1]
         elif value[0] == "[":
             found[key] = tuple(value for value, _ in parse_values(value[1:-1]))
-        elif value in known:
-            found[key] = known[value]
+        elif value in atom_cache:
+            found[key] = atom_cache[value]
         elif len(value) < 19 and value.isdecimal():
             found[key] = int(value)
         else:
             found[key] = _atom(value, line)
             if value[0] == ":" or value in _CONSTANTS:
-                known[value] = found[key]
+                atom_cache[value] = found[key]
     if len(found) < len(pairs):
         raise EdnError(line, "duplicate key in a map")
     return found
@@ -236,6 +236,7 @@ def _add_to_parent(stack: list[_OpenBracket], value: Any) -> list[Any]:
 
 
 def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
+    """Pop the collection that the closing bracket `token` ends, and return its value."""
     if not stack or _CLOSER.get(stack[-1].kind) != token:
         expected = (
             f" where {_CLOSER.get(stack[-1].kind) or f'a value after {stack[-1].tag}'} is expected" if stack else ""
@@ -255,6 +256,8 @@ def _closed_collection(stack: list[_OpenBracket], token: str, line: int) -> Any:
 
 
 def _text(token: str, line: int) -> str:
+    """Parse a string literal, decoding its escapes."""
+
     def unescape(escape: re.Match[str]) -> str:
         code = escape[1]
         if len(code) == 5:
@@ -270,6 +273,7 @@ def _text(token: str, line: int) -> str:
 
 
 def _atom(token: str, line: int) -> Any:
+    """Parse a constant, keyword, number or symbol."""
     if token in _CONSTANTS:
         return _CONSTANTS[token]
     if token[0] == ":" and len(token) > 1:
@@ -284,12 +288,14 @@ def _atom(token: str, line: int) -> Any:
             raise EdnError(line, f"number out of range: {token}")
         # An exact decimal that no float represents is kept as a symbol.
         return number if token[-1] != "M" or _equals_decimal(number, token[:-1]) else Symbol(token)
-    strange = "'" if token[0] == "'" else next((character for character in token if not " " <= character < "\x7f"), "")
-    if strange:
-        shown, sign = (text if text.isprintable() else ascii(text) for text in (token[:40], strange))
+    invalid_char = (
+        "'" if token[0] == "'" else next((character for character in token if not " " <= character < "\x7f"), "")
+    )
+    if invalid_char:
+        shown, char = (text if text.isprintable() else ascii(text) for text in (token[:40], invalid_char))
         raise EdnError(
             line,
-            f"{shown}: invalid character {sign} (U+{ord(strange):04X}) in a number or name; "
+            f"{shown}: invalid character {char} (U+{ord(invalid_char):04X}) in a number or name; "
             "use double quotes for strings",
         )
     return Symbol(token)
@@ -306,7 +312,7 @@ def _text_with_escapes(text: str) -> str:
     """Quote a string, escaping the characters that could make it look like a different string."""
     if not is_normalized("NFC", text):
         return json.dumps(text)
-    return INVISIBLE_CHARS.sub(lambda sign: f"\\u{ord(sign[0]):04x}", json.dumps(text, ensure_ascii=False))
+    return INVISIBLE_CHARS.sub(lambda char: f"\\u{ord(char[0]):04x}", json.dumps(text, ensure_ascii=False))
 
 
 def edn_text(value: Any) -> str:

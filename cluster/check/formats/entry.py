@@ -97,13 +97,13 @@ def parse_process(value: Any, line: int) -> str:
     return str(number)
 
 
-def parse_integer(value: Any, what: str, line: int, otherwise: str = "") -> int | None:
-    """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `otherwise` appended."""
+def parse_integer(value: Any, field_name: str, line: int, hint: str = "") -> int | None:
+    """Parse an optional integer, which may be a string. Raise `Malformed`, with the hint `hint` appended."""
     if value is None or (type(value) is int and abs(value) < _WHOLE_NUMBER_BOUND):
         return value
     is_digits = isinstance(value, str) and value.strip().isdecimal()
     if is_digits or type(value) is int or (isinstance(value, float) and value.is_integer()):
         if len(value.strip()) > NUMBER_DIGITS_MAX if is_digits else abs(value) >= _WHOLE_NUMBER_BOUND:
-            raise Malformed(line, f"{what} has more than {NUMBER_DIGITS_MAX} digits")
+            raise Malformed(line, f"{field_name} has more than {NUMBER_DIGITS_MAX} digits")
         return int(value)
-    raise Malformed(line, f"{what} is not an integer: {edn_text(value)[:40]}{otherwise}")
+    raise Malformed(line, f"{field_name} is not an integer: {edn_text(value)[:40]}{hint}")

@@ -17,22 +17,22 @@ from cluster.check.formats.records import RecordParser
 _COMMENT = re.compile(rf"^(?:(?!\n)[{BLANK}])*+;", re.MULTILINE)
 
 
-def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Yield the client records. Raise `Malformed`."""
-    passed = SkipReasons() if passed is None else passed
-    read = RecordParser(passed, resets=False)
+def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+    """Yield the client records, counting skipped input in `skipped`. Raise `Malformed` for an invalid record."""
+    skipped = SkipReasons() if skipped is None else skipped
+    parser = RecordParser(skipped, resets=False)
     if ";" in text and (comments := sum(1 for _ in _COMMENT.finditer(text))):
-        passed["lines of comment"] += comments
+        skipped["lines of comment"] += comments
     if "#_" in text:
-        passed["values behind #_"] += text.count("#_")
+        skipped["values behind #_"] += text.count("#_")
     try:
         for item, line in parse_items(text):
-            entry = read.entry(_map(item, line), line)
+            entry = parser.entry(_map(item, line), line)
             if entry is not None:
                 yield entry
     except EdnError as error:
         raise Malformed(error.line, error.reason) from None
-    read.finish()
+    parser.finish()
 
 
 def _map(item: Any, line: int) -> dict[str, Any]:

@@ -58,13 +58,13 @@ _TABS_BEFORE_ERROR = 3  # between process, type, f and value; a fourth tab prece
 _HEADER = ("process", "type", "f")
 
 
-def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Yield the client records. Raise `Malformed`."""
-    counted = SkipReasons() if passed is None else passed
+def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+    """Yield the client records, counting skipped lines in `skipped`. Raise `Malformed` for an invalid line."""
+    skip_counts = SkipReasons() if skipped is None else skipped
     lines = _logged_operations if is_jepsen_log(text) else _listed_operations
-    for process, columns, number in lines(text, counted):
+    for process, columns, number in lines(text, skip_counts):
         if process == NEMESIS:
-            counted["records of the nemesis"] += 1
+            skip_counts["records of the nemesis"] += 1
         else:
             yield _entry(process, columns, number)
 
@@ -97,14 +97,14 @@ def _numbered_lines(text: str) -> Iterator[tuple[int, str]]:
 Columns = tuple[str, re.Match[str], int]
 
 
-def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
+def _logged_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
     """Yield the operations in a log, skipping other lines unless they resemble an operation."""
-    begun = False
+    has_operation = False
     for number, line in _numbered_lines(text):
         logger = LOGGER.search(line)
         found = OPERATION.fullmatch(line, logger.end()) if logger else None
         if found is not None:
-            begun = True
+            has_operation = True
             yield parse_process(_word(found["process"]), number), found, number
         elif logger and (_OPERATION_TYPE.search(line, logger.end()) or _BEGUN.match(line, logger.end())):
             raise Malformed(number, f"expected process, :type, :f and value, not {line[logger.end() :].strip()[:40]!r}")
@@ -114,13 +114,13 @@ def _logged_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
                 "this line looks like an operation, "
                 "but it was not logged by jepsen.util or jepsen.print like the others",
             )
-        elif begun and _NEXT_TEST.search(line):
+        elif has_operation and _NEXT_TEST.search(line):
             raise Malformed(number, "another test starts here: split the log and check each test separately")
         else:
-            passed["lines without an operation"] += 1
+            skipped["lines without an operation"] += 1
 
 
-def _listed_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
+def _listed_operations(text: str, skipped: SkipReasons) -> Iterator[Columns]:
     """Yield the operations in a plain list, rejecting unrecognized lines."""
     in_error_text = False  # whether the last operation has error text that may continue
     for position, (number, line) in enumerate(_numbered_lines(text)):
@@ -131,11 +131,11 @@ def _listed_operations(text: str, passed: SkipReasons) -> Iterator[Columns]:
             )
             yield parse_process(_word(found["process"]), number), found, number
         elif in_error_text and not _OPERATION_TYPE.search(line):
-            passed["lines of errors"] += 1
+            skipped["lines of errors"] += 1
         elif COMMENT.match(line.strip()):
-            passed["lines of comment"] += 1
+            skipped["lines of comment"] += 1
         elif position == 0 and _names_columns(line):
-            passed["lines of column names"] += 1
+            skipped["lines of column names"] += 1
         else:
             raise Malformed(
                 number, f"not an operation: expected process, :type, :f and value, not {line.strip()[:40]!r}"
@@ -152,8 +152,8 @@ def _word(column: str) -> str:
 
 def _entry(process: str, columns: re.Match[str], line: int) -> HistoryEntry:
     rest = columns["rest"]
-    if wrong := describe_undecodable_byte(columns[0].removesuffix(rest)):
-        raise Malformed(line, wrong)
+    if decode_error := describe_undecodable_byte(columns[0].removesuffix(rest)):
+        raise Malformed(line, decode_error)
     kind = parse_kind(_word(columns["kind"]), line)
     f = _word(columns["f"]).lower()
     value, error = _value(rest, kind, line)
@@ -168,10 +168,10 @@ def _value(rest: str, kind: str, line: int) -> tuple[Any, str]:
         return MissingValue("") if kind == "ok" else None, ""
     try:
         value, after = parse_first_value(rest)
-    except EdnError as refused:
-        raise Malformed(line, describe_undecodable_byte(rest) or refused.reason) from None
-    if wrong := describe_undecodable_byte(rest.removesuffix(after)):
-        raise Malformed(line, wrong)
+    except EdnError as parse_error:
+        raise Malformed(line, describe_undecodable_byte(rest) or parse_error.reason) from None
+    if decode_error := describe_undecodable_byte(rest.removesuffix(after)):
+        raise Malformed(line, decode_error)
     error = after.strip().removeprefix(":")
     if error and (kind == "invoke" or (kind == "ok" and after[0] != "\t")):
         raise Malformed(line, f"unexpected {error[:40]!r} after the value: enclose a compound value in [ and ]")

@@ -30,29 +30,29 @@ _UNEXPECTED_WORD = re.compile(r"[^\s\"',:;{}\[\]]{1,40}|.", re.DOTALL)  # the to
 _QUOTES = "'\u2018\u2019\u201c\u201d\u201e"
 
 
-def entries(text: str, passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
-    """Yield the client records and resets. Raise `Malformed`."""
-    passed = SkipReasons() if passed is None else passed
-    read = RecordParser(passed, resets=True)
-    pieces = split_chunks(text)
+def entries(text: str, skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+    """Yield the client records and resets, counting skipped input in `skipped`. Raise `Malformed` for invalid input."""
+    skipped = SkipReasons() if skipped is None else skipped
+    parser = RecordParser(skipped, resets=True)
+    chunks = split_chunks(text)
     del text  # otherwise a long history stays in memory both as text and as entries
-    at, line = yield from parse_uniform_prefix(pieces, read)
-    pieces.reverse()
-    yield from _entries_of_records(_values("".join(pieces), passed, at, line), read)
+    at, line = yield from parse_uniform_prefix(chunks, parser)
+    chunks.reverse()
+    yield from _entries_of_records(_values("".join(chunks), skipped, at, line), parser)
 
 
-def entries_of_recording(lines: Iterable[HistoryLine], passed: SkipReasons | None = None) -> Iterator[HistoryEntry]:
+def entries_of_recording(lines: Iterable[HistoryLine], skipped: SkipReasons | None = None) -> Iterator[HistoryEntry]:
     """Convert the history of a recording to entries, as if it were exported. Line numbers count records."""
     return _entries_of_records(
         (
             (_plain_fields(to_json_record(line), number, _LISTS_AND_FLOATS), number)
             for number, line in enumerate(lines, 1)
         ),
-        RecordParser(SkipReasons() if passed is None else passed, resets=True),
+        RecordParser(SkipReasons() if skipped is None else skipped, resets=True),
     )
 
 
-def _entries_of_records(records: Iterable[tuple[Any, int]], read: RecordParser) -> Iterator[HistoryEntry]:
+def _entries_of_records(records: Iterable[tuple[Any, int]], parser: RecordParser) -> Iterator[HistoryEntry]:
     """Convert decoded records, whose values already use the types of `edn`, to entries."""
     for found, line in records:
         if not isinstance(found, dict):
@@ -61,17 +61,17 @@ def _entries_of_records(records: Iterable[tuple[Any, int]], read: RecordParser) 
             raise Malformed(
                 line, "this is an exported event, not an operation: use `faultline export FILE --to history`"
             )
-        entry = read.entry(found, line)
+        entry = parser.entry(found, line)
         if entry is not None:
             yield entry
-    read.finish()
+    parser.finish()
 
 
-def _plain_fields(found: Any, line: int, looked_at: frozenset[type]) -> Any:
-    """Convert, in place, the fields whose type is in `looked_at` to the types of `edn`. Raise `Malformed`."""
+def _plain_fields(found: Any, line: int, types_to_convert: frozenset[type]) -> Any:
+    """Convert, in place, the fields whose type is in `types_to_convert` to the types of `edn`. Raise `Malformed`."""
     if type(found) is dict:
         for name, value in found.items():
-            if type(value) in looked_at:
+            if type(value) in types_to_convert:
                 found[name] = _plain(value, line)
     return found
 
@@ -169,10 +169,10 @@ def _decode_single_line(line: str) -> dict[str, Any] | None:
     return found
 
 
-def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
+def _values(text: str, skipped: SkipReasons, at: int = 0, line: int = 1) -> Iterator[tuple[Any, int]]:
     """Yield each value from offset `at` on, with its line. Top-level arrays are flattened. Raise `Malformed`."""
     # Only an escape can produce an unpaired surrogate.
-    looked_at = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
+    types_to_convert = _LISTS_AND_FLOATS | {str} if "\\ud" in text or "\\uD" in text else _LISTS_AND_FLOATS
     began = at
     opened = 0  # the line of the unclosed top-level array, if any
     decoder = _BoundedDecoder(text)
@@ -187,10 +187,10 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
         if at == len(text):
             break
         if text[at] != "{":
-            remark = COMMENT.match(text, at)
-            if remark:
-                at = remark.end()
-                passed["lines of comment"] += 1
+            comment = COMMENT.match(text, at)
+            if comment:
+                at = comment.end()
+                skipped["lines of comment"] += 1
                 continue
             if text[at] == ("]" if opened else "["):
                 opened = 0 if opened else line
@@ -206,7 +206,7 @@ def _values(text: str, passed: SkipReasons, at: int = 0, line: int = 1) -> Itera
                 at = line_end
                 continue
         value, at = decoder.decode(at, line)
-        yield _plain_fields(value, line, looked_at), line
+        yield _plain_fields(value, line, types_to_convert), line
     if opened:
         raise Malformed(opened, "invalid JSON: [ is never closed")
 
@@ -218,15 +218,15 @@ def _json_error(text: str, at: int, line: int, error: json.JSONDecodeError) -> M
     closed = _COMMA_AND_END.match(text, comma) if comma >= 0 else None
     if closed is not None and closed.end() > error.pos:
         return Malformed(line + text.count("\n", at, comma), f"invalid JSON: trailing comma before {closed[1]}")
-    wrong = len(text[at : error.pos].rstrip())
+    error_offset = len(text[at : error.pos].rstrip())
     found = _UNEXPECTED_WORD.match(text, error.pos)
-    what = error.msg.removesuffix(" at").removesuffix(" starting")
+    reason = error.msg.removesuffix(" at").removesuffix(" starting")
     if found is None:
-        what += " at the end of the file"
+        reason += " at the end of the file"
     elif found[0][0] in _QUOTES:
-        what += f": strings need double quotes, not {found[0][0]}"
+        reason += f": strings need double quotes, not {found[0][0]}"
     elif found[0][0] != '"':
-        separator = ", not" if what.startswith("Expecting") else ":"
+        separator = ", not" if reason.startswith("Expecting") else ":"
         token = found[0] if found[0].isprintable() else ascii(found[0])
-        what += f"{separator} {token}"
-    return Malformed(line + text.count("\n", at, at + wrong), f"invalid JSON: {what}")
+        reason += f"{separator} {token}"
+    return Malformed(line + text.count("\n", at, at + error_offset), f"invalid JSON: {reason}")

@@ -52,8 +52,8 @@ def _all_have(field: str, entries: list[HistoryEntry]) -> bool:
     values = list(map(attrgetter(field), entries))
     if None not in values:
         return bool(values)
-    having = [value for value in values if value is not None]
-    if any(before > after for before, after in pairwise(having)):
+    present = [value for value in values if value is not None]
+    if any(before > after for before, after in pairwise(present)):
         name = field.removesuffix("_ns")
         raise Malformed(
             entries[values.index(None)].line,
@@ -65,19 +65,19 @@ def _all_have(field: str, entries: list[HistoryEntry]) -> bool:
 def _let_same_time_overlap(entries: list[HistoryEntry]) -> None:
     """Reorder each run of entries with equal times, in place, to maximize concurrency."""
     start = 0
-    for place in range(1, len(entries) + 1):
-        if place == len(entries) or entries[place].time_ns != entries[start].time_ns:
-            if place - start > 1:
-                entries[start:place] = _invocations_first(entries[start:place])
-            start = place
+    for index in range(1, len(entries) + 1):
+        if index == len(entries) or entries[index].time_ns != entries[start].time_ns:
+            if index - start > 1:
+                entries[start:index] = _invocations_first(entries[start:index])
+            start = index
 
 
-def _invocations_first(tick: list[HistoryEntry]) -> list[HistoryEntry]:
+def _invocations_first(simultaneous: list[HistoryEntry]) -> list[HistoryEntry]:
     """Move invocations before completions, preserving the order within each process."""
     first: list[HistoryEntry] = []
     later: list[HistoryEntry] = []
     busy: set[str | None] = set()
-    for entry in tick:
+    for entry in simultaneous:
         if entry.kind == "invoke" and entry.process not in busy:
             first.append(entry)
         else:

@@ -44,12 +44,12 @@ _UNKNOWN_FIELDS_MAX = 20  # distinct unknown field names that are counted indivi
 class RecordParser:
     """Parses the records of one history.
 
-    Skipped input is counted in `passed`. With `resets`, a nemesis `reset` empties the store, as in faultline's
+    Skipped input is counted in `skipped`. With `resets`, a nemesis `reset` empties the store, as in faultline's
     histories; in Jepsen's it resets clocks.
     """
 
-    def __init__(self, passed: SkipReasons, resets: bool) -> None:
-        self._passed = passed
+    def __init__(self, skipped: SkipReasons, resets: bool) -> None:
+        self._skipped = skipped
         self._resets = resets
         self._fields: dict[str, str] = {}  # name as written -> canonical name, or "" if unknown
         # Caches from the spelling in the history to the canonical form.
@@ -81,41 +81,41 @@ class RecordParser:
                 "its result (see `faultline check --help`)",
             )
 
-    def entry(self, found: dict[str, Any], line: int) -> HistoryEntry | None:
+    def entry(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
         """Convert a record to an entry, or return None if it is skipped. Raise `Malformed`."""
         unknown: list[str] = []
-        if not found.keys() <= FIELDS:
-            found, unknown = self._fields_by_name(found, line)
-        process = found.get("process")
+        if not record.keys() <= FIELDS:
+            record, unknown = self._fields_by_name(record, line)
+        process = record.get("process")
         if process is None:
-            self._skip_marker(found, line, unknown)
+            self._skip_marker(record, line, unknown)
             return None
         name = self.processes.get(process) if type(process) in (int, str) else None
         if name is None:
             name = self._process(process, line)
         if name == NEMESIS:
-            return self._reset_by_nemesis(found, line)
+            return self._reset_by_nemesis(record, line)
         self._has_operation = True
         for field in unknown:
-            if field.lower() in _KEYS and "key" not in found:
+            if field.lower() in _KEYS and "key" not in record:
                 raise Malformed(
                     line,
                     f"field `{field}` looks like the operation's key: rename it to `key`, or remove it if it is not",
                 )
-            ordered = found.get("time") is not None or found.get("index") is not None
+            ordered = record.get("time") is not None or record.get("index") is not None
             self._count_unknown_field(
                 field, "" if ordered or field.lower() not in _CLOCKS else ", so that the lines' order counts"
             )
-        spelling = name_of(found.get("f"))
-        kind = name_of(found.get("type"))
-        value = found.get("value")
-        key = found.get("key")
-        if value is None and unknown and "value" not in found:
+        spelling = name_of(record.get("f"))
+        kind = name_of(record.get("type"))
+        value = record.get("value")
+        key = record.get("key")
+        if value is None and unknown and "value" not in record:
             value = MissingValue(unknown[0])
-        node = found.get("node")
-        error = found.get("error")
-        index = found.get("index")
-        time_ns = found.get("time")
+        node = record.get("node")
+        error = record.get("error")
+        index = record.get("index")
+        time_ns = record.get("time")
         entry = HistoryEntry(
             line=line,
             kind=self._kinds.get(kind) or self._kind(kind, line, unknown),
@@ -131,7 +131,7 @@ class RecordParser:
             error="" if error is None else intern(name_of(error) or edn_text(error)),
         )
         if not self.has_read_value and entry.kind == "ok" and entry.f in READS:
-            self._note_read(line, has_value="value" in found or bool(unknown))
+            self._note_read(line, has_value="value" in record or bool(unknown))
         return entry
 
     def _note_read(self, line: int, *, has_value: bool) -> None:
@@ -158,11 +158,11 @@ class RecordParser:
         self.fs[spelling] = f
         return f
 
-    def _fields_by_name(self, found: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
+    def _fields_by_name(self, record: dict[str, Any], line: int) -> tuple[dict[str, Any], list[str]]:
         """Return the known fields by canonical name, and the unknown names. Raise `Malformed` for a duplicate."""
         fields: dict[str, Any] = {}
         unknown: list[str] = []
-        for written_name, value in found.items():
+        for written_name, value in record.items():
             name = self._fields.get(written_name)
             if name is None:
                 plain = written_name.strip(' :"').lower()
@@ -175,32 +175,32 @@ class RecordParser:
                 fields[name] = value
         return fields, unknown
 
-    def _skip_marker(self, found: dict[str, Any], line: int, unknown: list[str]) -> None:
-        kind = name_of(found.get("type")).strip().lower()
-        if kind in ("invoke", "ok", "fail") or (found.get("f") is not None and kind != "info"):
+    def _skip_marker(self, record: dict[str, Any], line: int, unknown: list[str]) -> None:
+        kind = name_of(record.get("type")).strip().lower()
+        if kind in ("invoke", "ok", "fail") or (record.get("f") is not None and kind != "info"):
             raise Malformed(line, f"record has no `process` (the client id).{_other_fields_hint(unknown)}")
-        self._passed["records without a process"] += 1
+        self._skipped["records without a process"] += 1
         if not self._marker_line:
             self._marker_line = line
-            self._marker_fields = [*found, *unknown]
+            self._marker_fields = [*record, *unknown]
         self._markers += 1
         if not self._has_operation and self._markers > HISTORY_PREAMBLE_RECORDS_MAX:
             self.finish()
 
-    def _reset_by_nemesis(self, found: dict[str, Any], line: int) -> HistoryEntry | None:
-        if self._resets and found.get("f") == "reset" and found.get("value") is None:
-            time_ns = parse_integer(found.get("time"), "time", line)
-            index = parse_integer(found.get("index"), "index", line)
+    def _reset_by_nemesis(self, record: dict[str, Any], line: int) -> HistoryEntry | None:
+        if self._resets and record.get("f") == "reset" and record.get("value") is None:
+            time_ns = parse_integer(record.get("time"), "time", line)
+            index = parse_integer(record.get("index"), "index", line)
             self._has_operation = True
             return HistoryEntry(line=line, kind="info", process=None, f="reset", time_ns=time_ns, index=index)
-        self._passed["records of the nemesis"] += 1
+        self._skipped["records of the nemesis"] += 1
         return None
 
     def _count_unknown_field(self, unknown: str, consequence: str) -> None:
         reason = f"fields called {unknown[:40]}{consequence}"
         if len(self._unknown_field_reasons) < _UNKNOWN_FIELDS_MAX:
             self._unknown_field_reasons.add(reason)
-        self._passed[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1
+        self._skipped[reason if reason in self._unknown_field_reasons else "fields of other names"] += 1
 
 
 def _other_fields_hint(unknown: list[str]) -> str:

@@ -36,68 +36,68 @@ _TYPES: dict[str, Any] = {
 
 def split_chunks(text: str) -> list[str]:
     """Split the text into chunks at line ends, in reverse order, so that each can be popped and freed once parsed."""
-    pieces = []
+    chunks = []
     at = 0
     while at < len(text):
         end = text.find("\n", at + _CHUNK_CHARS) + 1 or len(text)
-        pieces.append(text[at:end])
+        chunks.append(text[at:end])
         at = end
-    pieces.reverse()
-    return pieces
+    chunks.reverse()
+    return chunks
 
 
-def parse_uniform_prefix(pieces: list[str], read: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
+def parse_uniform_prefix(chunks: list[str], parser: RecordParser) -> Generator[HistoryEntry, None, tuple[int, int]]:
     """Yield entries while the text is uniform, popping parsed chunks. Return the offset and line at which to resume."""
     at = 0
     line = 1
-    while pieces and pieces[-1].startswith("{", at):
-        end = pieces[-1].find("\n", at + _BATCH_CHARS) + 1 or len(pieces[-1])
-        found = _decode_batch(pieces[-1][at:end]) if end - at <= HISTORY_RECORD_CHARS_MAX else None
-        if found is None:
+    while chunks and chunks[-1].startswith("{", at):
+        end = chunks[-1].find("\n", at + _BATCH_CHARS) + 1 or len(chunks[-1])
+        records = _decode_batch(chunks[-1][at:end]) if end - at <= HISTORY_RECORD_CHARS_MAX else None
+        if records is None:
             break
         at = end
-        if at == len(pieces[-1]):
-            pieces.pop()
+        if at == len(chunks[-1]):
+            chunks.pop()
             at = 0
-        for number, record in enumerate(found, line):
-            entry = _entry(record, number, read)
+        for number, record in enumerate(records, line):
+            entry = _entry(record, number, parser)
             if entry is not None:
                 yield entry
-        line += len(found)
+        line += len(records)
     return at, line
 
 
-def _decode_batch(part: str) -> list[Any] | None:
+def _decode_batch(batch: str) -> list[Any] | None:
     """Decode one record per line. Return None to fall back to the general parser."""
-    lines = part.count("\n") + (not part.endswith("\n"))
-    fields = frozenset(field for field in FIELDS if f'"{field}":' in part)
-    if "value" not in fields or "\\u" in part or any(part.count(f'"{field}":') != lines for field in fields):
+    lines = batch.count("\n") + (not batch.endswith("\n"))
+    fields = frozenset(field for field in FIELDS if f'"{field}":' in batch)
+    if "value" not in fields or "\\u" in batch or any(batch.count(f'"{field}":') != lines for field in fields):
         return None
     try:
-        found: list[Any] = _decoder(fields).decode_lines(part)
+        records: list[Any] = _decoder(fields).decode_lines(batch)
     except UNDECODABLE:
         return None
-    return found if len(found) == lines else None
+    return records if len(records) == lines else None
 
 
 @lru_cache(maxsize=64)
 def _decoder(fields: frozenset[str]) -> msgspec.json.Decoder[Any]:
     """Build a decoder for records that have exactly these fields."""
-    there = [(field, _TYPES[field]) for field in sorted(fields)]
+    present = [(field, _TYPES[field]) for field in sorted(fields)]
     missing = [(field, None, None) for field in sorted(FIELDS - fields)]
     return msgspec.json.Decoder(
-        msgspec.defstruct("Record", [*there, *missing], kw_only=True, gc=False, forbid_unknown_fields=True)
+        msgspec.defstruct("Record", [*present, *missing], kw_only=True, gc=False, forbid_unknown_fields=True)
     )
 
 
-def _entry(record: Any, line: int, read: RecordParser) -> HistoryEntry | None:
-    process = read.processes.get(record.process)
-    f = read.fs.get(record.f)
+def _entry(record: Any, line: int, parser: RecordParser) -> HistoryEntry | None:
+    process = parser.processes.get(record.process)
+    f = parser.fs.get(record.f)
     if process is None or process == NEMESIS or f is None or record.type is None:
-        present = {field: said for field in FIELDS if (said := getattr(record, field)) is not None}
-        return read.entry({**present, "value": record.value}, line)
-    if not read.has_read_value:
-        read.has_read_value = record.type == "ok" and f in READS
+        present = {field: field_value for field in FIELDS if (field_value := getattr(record, field)) is not None}
+        return parser.entry({**present, "value": record.value}, line)
+    if not parser.has_read_value:
+        parser.has_read_value = record.type == "ok" and f in READS
     value = record.value
     key = record.key
     node = record.node

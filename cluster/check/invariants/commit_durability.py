@@ -1,7 +1,7 @@
 """Commit durability (Raft §5.3, §5.4): a node never overwrites an entry that is applied or that it knew was committed.
 
 Overwriting a deposed leader's entries below the cluster's commit index is normal. Entries are therefore identified by
-index and term: a node's last reported term runs show which entry it held, and `AppliedMark` shows which was applied.
+index and term: `NodeState.log` gives the term of the entry that a node held, and `AppliedMark` that of the applied one.
 
 This monitor also runs the startup check in `committed_at_start`.
 """
@@ -105,6 +105,7 @@ class CommitDurability(Monitor):
         return None
 
     def _applied_elsewhere(self, event: LogTruncated, state: NodeState, truncation: Observation) -> Violation | None:
+        """Detect an overwritten entry that another node has applied."""
         for index in self._indexes[bisect_left(self._indexes, event.from_index) :]:
             if index > min(event.to_index, state.last_index):
                 return None
@@ -117,10 +118,10 @@ class CommitDurability(Monitor):
         return None
 
     def _on_process_changed(self, event: ProcessChanged) -> Violation | None:
-        return self._violation_of_missing(event.at_us, self._disks_at_start.ended(event))
+        return self._report_missing_entries(event.at_us, self._disks_at_start.ended(event))
 
-    def _violation_of_missing(self, at_us: Micros, found: MissingEntries | None) -> Violation | None:
-        return None if found is None else self._violated(at_us, found.evidence, *found.observations)
+    def _report_missing_entries(self, at_us: Micros, missing: MissingEntries | None) -> Violation | None:
+        return None if missing is None else self._violated(at_us, missing.evidence, *missing.observations)
 
     def _on_node_ready(self, event: NodeReady) -> Violation | None:
         """Reset the node's applied index after a restart.
@@ -133,7 +134,7 @@ class CommitDurability(Monitor):
             self._states_before_restart[event.node] = former
             forget_oldest(self._states_before_restart, NODES_KEPT_MAX)
         self._applied.pop(event.node, None)
-        return self._violation_of_missing(event.at_us, self._disks_at_start.started(event))
+        return self._report_missing_entries(event.at_us, self._disks_at_start.started(event))
 
     def _on_fault_began(self, event: FaultBegan) -> None:
         if event.kind == "wipe":

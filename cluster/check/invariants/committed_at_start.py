@@ -64,20 +64,20 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
     newest = max(ready, key=lambda event: event.committed, default=None)
     if newest is None or newest.group is None:
         return None
-    entry, who = max(((newest.committed_term, newest.committed), newest.node), (before, "the previous lab"))
+    entry, source = max(((newest.committed_term, newest.committed), newest.node), (before, "the previous lab"))
     behind = {event.node: event for event in ready if (event.last_term, event.recovered) < entry}
     lacking = {node: behind[node] for node in sorted_by_number(behind)}
     if not _can_elect_leader(newest.group, lacking):
         return None
     first = min(max(event.recovered for event in lacking.values()) + 1, entry[1])
     last = entry[1]
-    which = f"entry {first} is" if first == last else f"entries {first} to {last} are"
+    subject = f"entry {first} is" if first == last else f"entries {first} to {last} are"
     ends = ", ".join(f"{event.node}'s log ends at {event.recovered}" for event in lacking.values())
     observations = (
         Observation(
             newest.node,
             newest.at_us,
-            f"{who} recorded entry {last} (term {entry[0]}) as committed, voters {newest.group}",
+            f"{source} recorded entry {last} (term {entry[0]}) as committed, voters {newest.group}",
         ),
         *(
             Observation(event.node, event.at_us, f"log ends at {event.recovered} (term {event.last_term})")
@@ -85,10 +85,10 @@ def _evidence_of_missing_entries(ready: Collection[NodeReady], before: tuple[int
         ),
     )
     return MissingEntries(
-        f"{which} committed according to {who}, but missing from a majority of logs: {ends}", observations
+        f"{subject} committed according to {source}, but missing from a majority of logs: {ends}", observations
     )
 
 
-def _can_elect_leader(group: Membership, nodes: Collection[NodeId]) -> bool:
+def _can_elect_leader(membership: Membership, nodes: Collection[NodeId]) -> bool:
     """Return whether `nodes` form a quorum. A joint configuration needs a majority of both halves."""
-    return all(2 * sum(node in nodes for node in half) > len(half) for half in group.halves)
+    return all(2 * sum(node in nodes for node in half) > len(half) for half in membership.halves)

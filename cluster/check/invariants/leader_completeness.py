@@ -41,9 +41,9 @@ class LeaderCompleteness(Monitor):
         if commit.index > event.last_index:
             return self._violation_of_missing_entry(event, commit, f"log ends at {event.last_index}")
         # An entry committed in a term cannot have a higher term.
-        held = term_at(event.log, commit.index)
-        if held > commit.term:
-            return self._violation_of_missing_entry(event, commit, f"has an entry of term {held} at that index")
+        entry_term = term_at(event.log, commit.index)
+        if entry_term > commit.term:
+            return self._violation_of_missing_entry(event, commit, f"has an entry of term {entry_term} at that index")
         return None
 
     def _highest_before(self, term: int) -> LeaderCommit | None:
@@ -53,11 +53,11 @@ class LeaderCompleteness(Monitor):
             self._highest_commit_before = (term, max(before, key=lambda commit: commit.index, default=None))
         return self._highest_commit_before[1]
 
-    def _violation_of_missing_entry(self, event: NodeState, commit: LeaderCommit, words: str) -> Violation:
+    def _violation_of_missing_entry(self, event: NodeState, commit: LeaderCommit, log_description: str) -> Violation:
         return self._violated(
             event.at_us,
             f"{event.node} is leader in term {event.term} without entry {commit.index}, "
             f"committed in term {commit.term}",
             Observation(commit.node, commit.at_us, f"commits entry {commit.index} in term {commit.term}"),
-            Observation(event.node, event.at_us, f"is leader in term {event.term}, {words}"),
+            Observation(event.node, event.at_us, f"is leader in term {event.term}, {log_description}"),
         )

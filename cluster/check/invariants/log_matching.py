@@ -1,7 +1,7 @@
 """Log matching (Raft §5.3): if two logs have an entry with the same index and term, they are identical up to it.
 
-It follows that a term's entries start at the same index, after the same term, in every log, so comparing term runs is
-sufficient. `state_machine_safety` checks that the commands are equal.
+It follows that a term's entries start at the same index, after the same term, in every log, so it is sufficient to
+compare *term runs* (consecutive entries with the same term). `state_machine_safety` checks that the commands are equal.
 """
 
 from __future__ import annotations
@@ -33,17 +33,17 @@ class LogMatching(Monitor):
     def __init__(self) -> None:
         super().__init__()
         self._beginnings: dict[int, _Beginning] = {}
-        self._last_runs_judged: dict[NodeId, tuple[TermRun, ...]] = {}
+        self._last_runs_checked: dict[NodeId, tuple[TermRun, ...]] = {}
 
     def handlers(self) -> Mapping[type, Handler]:
         return {NodeState: self._on_node_state}
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         runs = event.log
-        if not runs or self._last_runs_judged.get(event.node) == runs:
+        if not runs or self._last_runs_checked.get(event.node) == runs:
             return None
-        self._last_runs_judged[event.node] = runs
-        forget_oldest(self._last_runs_judged, NODES_KEPT_MAX)
+        self._last_runs_checked[event.node] = runs
+        forget_oldest(self._last_runs_checked, NODES_KEPT_MAX)
         self.checked += 1
         first = runs[0]
         # The oldest reported run may start before its reported index, unless that is 1.
@@ -72,12 +72,14 @@ class LogMatching(Monitor):
             return None
         return self._violation_of_difference(event, run, known, f"starts at {run.first_index} or before")
 
-    def _violation_of_difference(self, event: NodeState, run: TermRun, known: _Beginning, words: str) -> Violation:
+    def _violation_of_difference(
+        self, event: NodeState, run: TermRun, known: _Beginning, run_description: str
+    ) -> Violation:
         return self._violated(
             event.at_us,
             f"the logs of {known.node} and {event.node} both contain entries of term {run.term} but differ before them",
             Observation(
                 known.node, known.at_us, f"term {run.term} starts at {known.index} after term {known.after_term}"
             ),
-            Observation(event.node, event.at_us, f"term {run.term} {words}"),
+            Observation(event.node, event.at_us, f"term {run.term} {run_description}"),
         )

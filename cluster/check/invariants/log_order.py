@@ -20,5 +20,5 @@ class LogOrder(Monitor):
         self.checked += 1
         if event.applied <= event.commit <= event.last_index:
             return None
-        words = f"applied {event.applied}, commit {event.commit}, last {event.last_index}"
-        return self._violated(event.at_us, f"{event.node}: {words}", Observation(event.node, event.at_us, words))
+        indexes = f"applied {event.applied}, commit {event.commit}, last {event.last_index}"
+        return self._violated(event.at_us, f"{event.node}: {indexes}", Observation(event.node, event.at_us, indexes))

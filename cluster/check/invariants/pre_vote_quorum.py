@@ -77,44 +77,44 @@ class PreVoteQuorum(Monitor):
 
     def _on_node_state(self, event: NodeState) -> Violation | None:
         self._reported_up_to[event.node] = event.at_us
-        found = None
-        for begun in tuple(self._unchecked_elections) if self._unchecked_elections else ():
-            if found is None and event.at_us > begun.at_us:
-                found = self._check_pre_votes(begun, event.at_us)
-        return found
+        violation = None
+        for election in tuple(self._unchecked_elections) if self._unchecked_elections else ():
+            if violation is None and event.at_us > election.at_us:
+                violation = self._check_pre_votes(election, event.at_us)
+        return violation
 
-    def _check_pre_votes(self, begun: RoleTaken, now: Micros) -> Violation | None:
+    def _check_pre_votes(self, election: RoleTaken, now: Micros) -> Violation | None:
         """Check one election if its result no longer depends on outstanding reports."""
-        grants = self._pre_votes_granted.get((begun.node, begun.term), {})
-        voters = [voter for voter, at_us in grants.items() if at_us <= begun.at_us and voter != begun.node]
+        grants = self._pre_votes_granted.get((election.node, election.term), {})
+        voters = [voter for voter, at_us in grants.items() if at_us <= election.at_us and voter != election.node]
         missing = self._quorum - 1 - len(voters)
         if missing > 0:
-            others = [voter for voter in self._voters if voter != begun.node and voter not in voters]
+            others = [voter for voter in self._voters if voter != election.node and voter not in voters]
             lost = [
                 voter
                 for voter in others
-                if self._process_ended_at.get(voter, -UNREPORTED_US) + UNREPORTED_US > begun.at_us
+                if self._process_ended_at.get(voter, -UNREPORTED_US) + UNREPORTED_US > election.at_us
             ]
             awaited = [
                 voter
                 for voter in others
-                if voter not in {*lost, *self._down} and self._reported_up_to.get(voter, 0) <= begun.at_us
+                if voter not in {*lost, *self._down} and self._reported_up_to.get(voter, 0) <= election.at_us
             ]
             if missing <= len(lost) + len(awaited):
                 if not awaited:
-                    self._unchecked_elections.remove(begun)  # undecidable: the missing reports were lost
+                    self._unchecked_elections.remove(election)  # undecidable: the missing reports were lost
                 return None
-        self._unchecked_elections.remove(begun)
+        self._unchecked_elections.remove(election)
         self.checked += 1
         if missing <= 0:
             return None
         return self._violated(
             now,
-            f"{begun.node} started term {begun.term} "
+            f"{election.node} started term {election.term} "
             f"with {len(voters)} of the {self._quorum - 1} pre-votes it needs from other nodes",
             *(
-                Observation(voter, grants[voter], f"grants a pre-vote to {begun.node} in term {begun.term}")
+                Observation(voter, grants[voter], f"grants a pre-vote to {election.node} in term {election.term}")
                 for voter in voters
             ),
-            Observation(begun.node, begun.at_us, f"starts an election in term {begun.term}: {begun.why}"),
+            Observation(election.node, election.at_us, f"starts an election in term {election.term}: {election.why}"),
         )

@@ -27,39 +27,39 @@ class QuorumOverlap(Monitor):
 
     def _on_group_changed(self, event: GroupChanged) -> Violation | None:
         self.checked += 1
-        known = self._groups.get(event.node)
+        previous = self._groups.get(event.node)
         self._groups[event.node] = event
         forget_oldest(self._groups, NODES_KEPT_MAX)
-        if known is None or known.term != event.term or known.index >= event.index:
+        if previous is None or previous.term != event.term or previous.index >= event.index:
             return None
-        if not quorums_intersect(known.membership, event.membership):
-            return self._violation_of_overlap(event, known, "although their quorums need not overlap")
-        if not known.committed:
-            return self._violation_of_overlap(event, known, "before the previous change is committed")
+        if not quorums_intersect(previous.membership, event.membership):
+            return self._violation_of_overlap(event, previous, "although their quorums need not overlap")
+        if not previous.committed:
+            return self._violation_of_overlap(event, previous, "before the previous change is committed")
         return None
 
-    def _violation_of_overlap(self, event: GroupChanged, known: GroupChanged, why: str) -> Violation:
+    def _violation_of_overlap(self, event: GroupChanged, previous: GroupChanged, why: str) -> Violation:
         return self._violated(
             event.at_us,
-            f"{event.node} changes membership from “{known.membership}” to “{event.membership}”, {why}",
+            f"{event.node} changes membership from “{previous.membership}” to “{event.membership}”, {why}",
             Observation(
-                known.node,
-                known.at_us,
-                f"entry {known.index}: {known.membership}{'' if known.committed else ' (not committed)'}",
+                previous.node,
+                previous.at_us,
+                f"entry {previous.index}: {previous.membership}{'' if previous.committed else ' (not committed)'}",
             ),
             Observation(event.node, event.at_us, f"entry {event.index}: {event.membership}"),
         )
 
 
-def quorums_intersect(one: Membership, other: Membership) -> bool:
-    """Return whether all quorums of `one` and `other` intersect. For a joint configuration, one half is enough."""
+def quorums_intersect(first: Membership, second: Membership) -> bool:
+    """Return whether all quorums of `first` and `second` intersect. For a joint configuration, one half is enough."""
     return any(
-        _must_majorities_meet(set(half), set(half_of_other)) for half in one.halves for half_of_other in other.halves
+        _must_majorities_meet(set(half), set(second_half)) for half in first.halves for second_half in second.halves
     )
 
 
-def _must_majorities_meet(one: Collection[NodeId], other: Collection[NodeId]) -> bool:
+def _must_majorities_meet(first: Collection[NodeId], second: Collection[NodeId]) -> bool:
     """Return whether two majorities must intersect: together they need more shared nodes than exist."""
-    common = len([node for node in one if node in other])
-    wanted = sum(max(0, len(half) // 2 + 1 - (len(half) - common)) for half in (one, other))
+    common = len([node for node in first if node in second])
+    wanted = sum(max(0, len(half) // 2 + 1 - (len(half) - common)) for half in (first, second))
     return wanted > common

@@ -27,20 +27,20 @@ class StateMachineSafety(Monitor):
 
     def _on_applied_mark(self, event: AppliedMark) -> Violation | None:
         self.checked += 1
-        known = self._marks.setdefault(event.index, event)
+        first_mark = self._marks.setdefault(event.index, event)
         if len(self._marks) > MARKS_MAX:
             forget_oldest(self._marks, MARKS_MAX)
-        if (known.digest, known.term) == (event.digest, event.term):
+        if (first_mark.digest, first_mark.term) == (event.digest, event.term):
             return None
-        if known.node == event.node:
-            found = f"{event.node} applied different entries up to index {event.index} before and after its restart"
+        if first_mark.node == event.node:
+            evidence = f"{event.node} applied different entries up to index {event.index} before and after its restart"
         else:
-            found = f"{known.node} and {event.node} applied different entries up to index {event.index}"
+            evidence = f"{first_mark.node} and {event.node} applied different entries up to index {event.index}"
         return self._violated(
             event.at_us,
-            found,
+            evidence,
             *(
                 Observation(m.node, m.at_us, f"index {m.index}, term {m.term}, digest {m.digest:#x}")
-                for m in (known, event)
+                for m in (first_mark, event)
             ),
         )

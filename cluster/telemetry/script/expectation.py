@@ -72,14 +72,14 @@ class ExpectationCheck:
         """Return the result if it is certain by now. A result never changes."""
         if self._result is None:
             now_us = min(max(now_us, self.began_us), self.deadline_us)
-            seen = (
+            evidence = (
                 self._find_write_evidence(now_us)
                 if self.expect.what == "writes"
                 else self._find_state_evidence(view, now_us)
             )
-            if seen:
+            if evidence:
                 self._result = CommandResult(
-                    CommandOutcome.MET if self.expect.within_us else CommandOutcome.MISSED, seen
+                    CommandOutcome.MET if self.expect.within_us else CommandOutcome.MISSED, evidence
                 )
         return self._result
 
@@ -93,10 +93,10 @@ class ExpectationCheck:
     def describe_state(self, view: ClusterView, now_us: Micros) -> str:
         """Describe what is observed at `now_us`, for example `after 2.0 s n3 is down`."""
         if self.expect.what != "writes":
-            seen = _describe_nodes(self.expect, view)
+            evidence = _describe_nodes(self.expect, view)
         else:
-            seen = "no write was acknowledged" if self.last_write_us is None else "writes were still acknowledged"
-        return f"after {format_duration(now_us - self.began_us)} {seen}"
+            evidence = "no write was acknowledged" if self.last_write_us is None else "writes were still acknowledged"
+        return f"after {format_duration(now_us - self.began_us)} {evidence}"
 
     def _find_state_evidence(self, view: ClusterView, now_us: Micros) -> str:
         """Describe the state if it meets a `within` or breaks a `for`; otherwise return ""."""
@@ -130,12 +130,12 @@ def effective_leader(view: ClusterView) -> NodeId | None:
     leader = leader_of(view)
     if leader is None or view.lab is None:
         return None
-    gone = {(link.source, link.target) for link in view.plan.links if link.cut}
+    blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
     voters = view.lab.voters
     reached = [
         v
         for v in voters
-        if v == leader or (_is_healthy(view, v) and (leader, v) not in gone and (v, leader) not in gone)
+        if v == leader or (_is_healthy(view, v) and (leader, v) not in blocked and (v, leader) not in blocked)
     ]
     return leader if _is_healthy(view, leader) and len(reached) > len(voters) // 2 else None
 
@@ -162,8 +162,8 @@ def _state_holds(expect: Expect, view: ClusterView) -> bool:
     return (effective_leader(view) is None) == expect.absent
 
 
-def _has_state(view: ClusterView, node: NodeId, what: str) -> bool:
-    match what:
+def _has_state(view: ClusterView, node: NodeId, condition: str) -> bool:
+    match condition:
         case "leader":
             return effective_leader(view) == node
         case "voter":
@@ -171,7 +171,7 @@ def _has_state(view: ClusterView, node: NodeId, what: str) -> bool:
         case "suspected":
             suspecting, others = _count_suspicions(view, node)
             return suspecting > others // 2
-    return _process_state(view, node) == what
+    return _process_state(view, node) == condition
 
 
 def _count_suspicions(view: ClusterView, subject: NodeId) -> tuple[int, int]:

@@ -56,6 +56,7 @@ class LeaderRequest:
         self._is_accepted = True
 
     def record_refused(self, reason: str, *, temporary: bool) -> None:
+        """Record the leader's rejection. A temporary one is retried; any other becomes the result."""
         if temporary:
             self._deferral = reason
         else:
@@ -124,15 +125,15 @@ def encode_order(command: LeaderCommand) -> tuple[str, str]:
             return "replace", f"{targets[0]} {node}"
 
 
-def future_voters(group: Membership) -> frozenset[NodeId]:
+def future_voters(membership: Membership) -> frozenset[NodeId]:
     """Return the voters after all changes in progress have finished."""
-    return frozenset(group.goal or group.voters)
+    return frozenset(membership.goal or membership.voters)
 
 
-def is_change_applied(change: model.GroupCommand, group: Membership) -> bool:
-    """Return whether `group` contains the change, committed or not."""
-    voters = future_voters(group)
-    members = voters | {*group.learners}
+def is_change_applied(change: model.GroupCommand, membership: Membership) -> bool:
+    """Return whether `membership` contains the change, committed or not."""
+    voters = future_voters(membership)
+    members = voters | {*membership.learners}
     match change:
         case model.Add(nodes=nodes, learner=learner):
             return (members - voters if learner else voters).issuperset(nodes)

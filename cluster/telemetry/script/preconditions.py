@@ -3,6 +3,8 @@
 Every function raises `UsageError` for a command that is rejected and `Needless` for one whose goal already holds.
 Restarting or healing a group such as `all` is needless if nothing is wrong; naming a healthy node is rejected, because
 it is probably the wrong node.
+
+`requested` is the command as typed, and `resolved` the same command with node names in place of roles.
 """
 
 from __future__ import annotations
@@ -29,44 +31,49 @@ def select_stop_targets(fault: model.Pause | model.Crash, down: Container[NodeId
 
 
 def select_restart_targets(
-    asked: model.Restart, resolved: model.Restart, down: Container[NodeId]
+    requested: model.Restart, resolved: model.Restart, down: Container[NodeId]
 ) -> tuple[NodeId, ...]:
     """Return the targets of a restart that are down."""
     targets = tuple(node for node in resolved.targets if node in down)
     if targets:
         return targets
-    if _GROUPS.issuperset(asked.targets):
+    if _GROUPS.issuperset(requested.targets):
         raise Needless("no node is down")
     raise UsageError(f"{_with_verb(resolved.targets)} not down: use crash first, or resume for a paused node")
 
 
-def select_resume_targets(asked: model.Resume, resolved: model.Resume, paused: Container[NodeId]) -> tuple[NodeId, ...]:
+def select_resume_targets(
+    requested: model.Resume, resolved: model.Resume, paused: Container[NodeId]
+) -> tuple[NodeId, ...]:
     """Return the targets of a `resume` that are paused."""
     targets = tuple(node for node in resolved.targets if node in paused)
     if targets:
         return targets
-    if _GROUPS.issuperset(asked.targets):
+    if _GROUPS.issuperset(requested.targets):
         raise Needless("no node is paused")
     raise UsageError(f"{_with_verb(resolved.targets)} not paused")
 
 
-def check_heal(asked: model.Heal, resolved: model.Heal, matching_faults: Sized) -> None:
+def check_heal(requested: model.Heal, resolved: model.Heal, matching_faults: Sized) -> None:
+    """Raise `Needless` or `UsageError` if the `heal` matches no active fault."""
     if len(matching_faults):
         return
-    if not asked.targets:
+    if not requested.targets:
         raise Needless("no active faults")
-    if _GROUPS.issuperset(asked.targets):
+    if _GROUPS.issuperset(requested.targets):
         raise Needless("no fault affects these nodes")
     raise UsageError(f"no fault affects {', '.join(resolved.targets)}")
 
 
 def check_wipe(wipe: model.Wipe, with_process: Container[NodeId]) -> None:
+    """Raise `UsageError` if a target still has a process."""
     up = [node for node in wipe.targets if node in with_process]
     if up:
         raise UsageError(f"{_with_verb(up)} still running: use crash before wipe")
 
 
 def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
+    """Raise `Needless` if the target is the leader, or `UsageError` unless it is a single voter."""
     if len(transfer.targets) != 1:
         raise UsageError(f"transfer takes one node, got {len(transfer.targets)}")
     target = transfer.targets[0]
@@ -77,6 +84,7 @@ def check_transfer(transfer: model.Transfer, roster: Roster) -> None:
 
 
 def check_replace(change: model.Replace, view: ClusterView) -> None:
+    """Raise `UsageError` unless the target is a single voter."""
     if len(change.targets) != 1:
         raise UsageError(f"replace takes one voter at a time, got {len(change.targets)}")
     initial_voters = view.lab.voters if view.lab else ()

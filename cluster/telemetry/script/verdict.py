@@ -19,7 +19,7 @@ class ExitCode(IntEnum):
 
 
 class RunVerdict(msgspec.Struct, frozen=True):
-    """`reason` is one line for standard error; it is empty if the report needs no comment."""
+    """The exit code of a run, and a one-line `reason` for standard error ("" if there is nothing to explain)."""
 
     code: ExitCode
     reason: str = ""
