@@ -24,12 +24,12 @@ def can_break_on(pattern: Pattern) -> bool:
 
 def parse_breakpoints(texts: tuple[str, ...]) -> tuple[Pattern, ...]:
     """Parse breakpoint patterns. Raise `UsageError`."""
-    found = []
+    patterns = []
     for text in texts:
         line = WordReader(text, split(text, signs=False))
-        found.append(read_pattern(line))
+        patterns.append(read_pattern(line))
         line.end()
-    return tuple(found)
+    return tuple(patterns)
 
 
 def stops_before(pattern: Pattern, node: NodeId, input: FromPeer | FromGossip, leader: NodeId | None) -> bool:

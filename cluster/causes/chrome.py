@@ -4,7 +4,7 @@ Invariants:
 - Perfetto binds an arrow to the innermost open slice. Slices on a track therefore nest and never cross, an arrow is
   written after its slice, and a loss (a zero-length slice) is written after the arrows.
 - Arrow ids are message ids, so they are unique.
-- Handling an input takes no time, but its slice extends to the node's next input, up to `_LONGEST_US`, so that its
+- Handling an input takes no time, but its slice extends to the node's next input, up to `_SLICE_MAX_US`, so that its
   name is readable.
 """
 
@@ -28,10 +28,10 @@ from cluster.telemetry.turns import GOSSIP, START, SentMessage, Turn
 from cluster.text.escaping import escape_controls
 
 Event = dict[str, Any]
-_APART_US: Final = 0.001  # separates two inputs of one node in the same microsecond
-_LONGEST_US: Final = 100.0
-_PROCESS: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
-_FAULTS: Final = _PROCESS + 1  # the id of the first fault track
+_SLICE_SEPARATION_US: Final = 0.001  # separates two inputs of one node in the same microsecond
+_SLICE_MAX_US: Final = 100.0
+_PID: Final = 1_000  # not a node number: a track with the id of its process would be labelled as the main thread
+_FAULT_TRACK: Final = _PID + 1  # the id of the first fault track
 _PHASE_ORDER: Final = ("X", "s", "f", "i")  # for events with the same timestamp
 
 
@@ -63,25 +63,25 @@ def export_chrome(trace: RunTrace, first: int, last: int) -> Export:
 
 def _slices_of(turns: list[Turn]) -> list[_Slice]:
     """Compute a slice for each turn, such that the slices of one node never overlap."""
-    places: dict[NodeId, list[int]] = {}
+    positions_by_node: dict[NodeId, list[int]] = {}
     begins: list[float] = []
-    for place, turn in enumerate(turns):
-        before = places.setdefault(turn.node, [])
+    for position, turn in enumerate(turns):
+        before = positions_by_node.setdefault(turn.node, [])
         at = float(turn.at_us)
-        begins.append(max(at, round(begins[before[-1]] + _APART_US, 3)) if before else at)
-        before.append(place)
-    ends = [begin + _LONGEST_US for begin in begins]
-    for of_node in places.values():
-        for place, following in pairwise(of_node):
-            ends[place] = min(ends[place], begins[following])
+        begins.append(max(at, round(begins[before[-1]] + _SLICE_SEPARATION_US, 3)) if before else at)
+        before.append(position)
+    ends = [begin + _SLICE_MAX_US for begin in begins]
+    for node_positions in positions_by_node.values():
+        for position, following in pairwise(node_positions):
+            ends[position] = min(ends[position], begins[following])
     return [_Slice(begin, end) for begin, end in zip(begins, ends, strict=True)]
 
 
 def _track_names(tracks: dict[int, str]) -> Iterator[Event]:
-    yield {"ph": "M", "name": "process_name", "pid": _PROCESS, "args": {"name": "faultline"}}
+    yield {"ph": "M", "name": "process_name", "pid": _PID, "args": {"name": "faultline"}}
     for number, name in sorted(tracks.items()):
-        yield {"ph": "M", "name": "thread_name", "pid": _PROCESS, "tid": number, "args": {"name": name}}
-        yield {"ph": "M", "name": "thread_sort_index", "pid": _PROCESS, "tid": number, "args": {"sort_index": number}}
+        yield {"ph": "M", "name": "thread_name", "pid": _PID, "tid": number, "args": {"name": name}}
+        yield {"ph": "M", "name": "thread_sort_index", "pid": _PID, "tid": number, "args": {"sort_index": number}}
 
 
 def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
@@ -91,7 +91,7 @@ def _slice(track: int, begin: float, end: float, name: str, kind: str) -> Event:
         "cat": kind,
         "ts": begin,
         "dur": round(end - begin, 3),
-        "pid": _PROCESS,
+        "pid": _PID,
         "tid": track,
     }
 
@@ -143,19 +143,19 @@ def _term_led(trace: RunTrace, turn: Turn) -> int:
 
 def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
     """Yield the start and end events of an arrow for each received message, except gossip."""
-    taken = {
+    received_slices = {
         turn.trigger: bounds for turn, bounds in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP
     }
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:
-            if sent.number in taken:
-                common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PROCESS}
+            if sent.number in received_slices:
+                common: Event = {"cat": "message", "name": sent.kind, "id": sent.number, "pid": _PID}
                 yield {**common, "ph": "s", "ts": bounds.begin, "tid": node_number(sent.sender)}
                 yield {
                     **common,
                     "ph": "f",
                     "bp": "e",
-                    "ts": taken[sent.number].begin,
+                    "ts": received_slices[sent.number].begin,
                     "tid": node_number(sent.receiver),
                 }
 
@@ -178,35 +178,35 @@ def _losses(turns: list[Turn], trace: RunTrace) -> Iterator[Event]:
         )
         mark = {"ph": "i", "s": "t", "cat": "message", "name": f"{what} lost: {why}"}
         args = {"messages": [f"m{sent.number}, {sent.kind} from {sent.sender}" for sent in messages]}
-        yield {**mark, "ts": float(at_us), "pid": _PROCESS, "tid": node_number(node), "args": args}
+        yield {**mark, "ts": float(at_us), "pid": _PID, "tid": node_number(node), "args": args}
 
 
 def _faults(trace: RunTrace, begin_us: Micros, end_us: Micros) -> Iterator[Event]:
     """Yield slices for the faults active in a time range, packed into few tracks, and markers for violations."""
-    ends = {one.event.id: one.event.at_us for one in trace.events if isinstance(one.event, FaultEnded)}
+    ends = {record.event.id: record.event.at_us for record in trace.events if isinstance(record.event, FaultEnded)}
     free_from: list[Micros] = []  # for each track, the time at which it becomes free
-    for one in trace.events:
-        if isinstance(one.event, LightChanged) and begin_us <= one.event.at_us <= end_us:
-            broken = {
+    for record in trace.events:
+        if isinstance(record.event, LightChanged) and begin_us <= record.event.at_us <= end_us:
+            marker = {
                 "ph": "i",
                 "s": "t",
                 "cat": "law",
-                "name": f"'{display_check(one.event.light)}' violated",
-                "args": {"told": one.event.evidence},
+                "name": f"'{display_check(record.event.light)}' violated",
+                "args": {"told": record.event.evidence},
             }
-            yield {**broken, "ts": float(one.event.at_us), "pid": _PROCESS, "tid": _FAULTS}
-        if not isinstance(one.event, FaultBegan):
+            yield {**marker, "ts": float(record.event.at_us), "pid": _PID, "tid": _FAULT_TRACK}
+        if not isinstance(record.event, FaultBegan):
             continue
-        began = max(one.event.at_us, begin_us)
-        ended = min(ends.get(one.event.id, end_us), end_us)
+        began = max(record.event.at_us, begin_us)
+        ended = min(ends.get(record.event.id, end_us), end_us)
         if began > ended:
             continue
         track = next((track for track, free in enumerate(free_from) if free <= began), len(free_from))
         free_from[track:] = [ended, *free_from[track + 1 :]]
         yield _slice(
-            _FAULTS + track,
+            _FAULT_TRACK + track,
             float(began),
             float(ended),
-            f"fault #{one.event.id}: {display_command(one.event.text)}",
+            f"fault #{record.event.id}: {display_command(record.event.text)}",
             "fault",
         )

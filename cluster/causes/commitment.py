@@ -31,15 +31,15 @@ from cluster.telemetry.turns import RECORD, START, Turn
 
 def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[Claim]:
     """Explain why entry `index` is or is not committed at `node` after `step`. Return nothing if it never had one."""
-    rose = _first_commit(trace, node, index, step)
-    answer = [] if rose is None else list(_why_commit_rose(trace, rose, index))
+    commit_turn = _first_commit(trace, node, index, step)
+    answer = [] if commit_turn is None else list(_why_commit_rose(trace, commit_turn, index))
     gap = trace.gap_at(node, step)
-    if rose is None and gap is not None:
+    if commit_turn is None and gap is not None:
         answer.append(gap_claim(gap, step))
     for entry in reversed(entries_held_at(trace, node, index, step)):
         if entry.gone is not None:
             answer += _why_removed(trace, index, entry, entry.gone)
-        elif rose is None and gap is None:
+        elif commit_turn is None and gap is None:
             answer += _why_not_committed(trace, index, entry, step)
     return list(dict.fromkeys(answer))
 
@@ -48,7 +48,10 @@ def why_committed(trace: RunTrace, node: NodeId, index: int, step: int) -> list[
 
 
 def _commit_rises(trace: RunTrace, node: NodeId, index: int, until: int) -> Iterator[Turn]:
-    """Yield the turns in which the commit index of `node` reached `index`. Restarts reset it, so several may."""
+    """Yield the turns in which the commit index of `node` reached `index`.
+
+    There can be several, because a restart resets the commit index.
+    """
     for turn in trace.changes_of(node, "commit", until):
         commit = turn.change("commit")
         if commit is not None and int(commit.before or 0) < index <= int(commit.after or 0):
@@ -65,28 +68,35 @@ def _is_leader_decision(turn: Turn) -> bool:
     return not from_leader and turn.took not in (START, RECORD)
 
 
-def _why_commit_rose(trace: RunTrace, rose: Turn, index: int) -> Iterator[Claim]:
-    term = log_after(trace, rose).term_at(index) or 0
-    if _is_leader_decision(rose):
-        yield from _leader_decision(trace, rose, index)
+def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator[Claim]:
+    """Explain how a node's commit index reached `index`, back to the leader that committed the entry."""
+    term = log_after(trace, commit_turn).term_at(index) or 0
+    if _is_leader_decision(commit_turn):
+        yield from _leader_decision(trace, commit_turn, index)
         return
-    if rose.took == RECORD:
-        yield claims.CommitNotTraced(rose.step, rose.node, index, term, trace.gap_before(rose).cause)
+    if commit_turn.took == RECORD:
+        yield claims.CommitNotTraced(
+            commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause
+        )
     else:
-        yield claims.CommitLearned(rose.step, rose.node, index, term, _commit_source(rose), rose.sender or None)
-        yield claim_of_turn(trace, rose)
-    decision = _original_decision(trace, index, term, rose.step)
+        yield claims.CommitLearned(
+            commit_turn.step, commit_turn.node, index, term, _commit_source(commit_turn), commit_turn.sender or None
+        )
+        yield claim_of_turn(trace, commit_turn)
+    decision = _original_decision(trace, index, term, commit_turn.step)
     if decision is not None:
         yield from _leader_decision(trace, decision, index)
-    elif rose.took != RECORD:
-        senders = [rose.sender] if rose.sender else []
-        yield from gap_claims(trace, senders, 0, rose.step) or gap_claims(trace, trace.nodes, 0, rose.step)
+    elif commit_turn.took != RECORD:
+        senders = [commit_turn.sender] if commit_turn.sender else []
+        yield from gap_claims(trace, senders, 0, commit_turn.step) or gap_claims(
+            trace, trace.nodes, 0, commit_turn.step
+        )
 
 
-def _commit_source(rose: Turn) -> EntrySource:
-    if rose.took == START:
+def _commit_source(commit_turn: Turn) -> EntrySource:
+    if commit_turn.took == START:
         return EntrySource.DISK
-    if any(isinstance(report, SnapshotInstalled) for report in rose.reports):
+    if any(isinstance(report, SnapshotInstalled) for report in commit_turn.reports):
         return EntrySource.SNAPSHOT
     return EntrySource.LEADER
 
@@ -130,13 +140,14 @@ def _gaps_behind_quorum(trace: RunTrace, node: NodeId, quorum: Quorum | None, st
         leader = trace.value(node, "leader", step)
         nodes = (node, leader) if isinstance(leader, str) else (node,)
         return gap_claims(trace, nodes, 0, step) or gap_claims(trace, trace.nodes, 0, step)
-    return gap_claims(trace, [voter for each in quorum.sets for voter in each.unknown], 0, step)
+    return gap_claims(trace, [voter for voter_set in quorum.sets for voter in voter_set.unknown], 0, step)
 
 
 # ---- entries that are not committed ----------------------------------------------------------------------------------
 
 
 def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int) -> Iterator[Claim]:
+    """Explain why an entry that a node still holds is not committed there after `step`."""
     node = entry.got.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
     obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
@@ -155,24 +166,25 @@ def _obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
     return Obstacle.ACKS_PENDING if trace.number(node, "term", step) == term else Obstacle.OLDER_TERM
 
 
-def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, gone: Turn) -> Iterator[Claim]:
-    node = gone.node
-    successor = log_after(trace, gone).term_at(index)
-    truncated = gone.cut is not None and gone.cut[0] <= index
+def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Turn) -> Iterator[Claim]:
+    """Explain how a node lost an entry in `removal_turn`, and how far the entry had been replicated."""
+    node = removal_turn.node
+    successor = log_after(trace, removal_turn).term_at(index)
+    truncated = removal_turn.cut is not None and removal_turn.cut[0] <= index
     if successor is not None and not truncated and not (entry.term and successor):
         return  # only the trace's knowledge of the term changed: it may be the same entry
-    gap = trace.gap(node, entry.got.step, gone.step)
+    gap = trace.gap(node, entry.got.step, removal_turn.step)
     if gap is not None:
-        yield gap_claim(gap, gone.step)
+        yield gap_claim(gap, removal_turn.step)
         return
     if truncated:
         removal = Removal.TRUNCATED
     else:
-        removal = Removal.RESTART if gone.took == START else Removal.SNAPSHOT
-    until = gone.step - 1
+        removal = Removal.RESTART if removal_turn.took == START else Removal.SNAPSHOT
+    until = removal_turn.step - 1
     quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, ever=True)
-    yield claims.EntryRemoved(gone.step, node, index, entry.term, removal, quorum)
-    yield claim_of_turn(trace, gone)
+    yield claims.EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
+    yield claim_of_turn(trace, removal_turn)
     yield from _replication(trace, index, entry, until)
     yield from _gaps_behind_quorum(trace, node, quorum, until)
 
@@ -200,7 +212,7 @@ def _is_new(trace: RunTrace, index: int, entry: HeldEntry) -> bool:
     if entry.source in (EntrySource.PROPOSAL, EntrySource.LEADER):
         return True
     previous = next(
-        (one for one in entries_held_at(trace, entry.got.node, index, entry.got.step) if one.gone is entry.got), None
+        (held for held in entries_held_at(trace, entry.got.node, index, entry.got.step) if held.gone is entry.got), None
     )
     return previous is None or bool(previous.term and entry.term)
 
@@ -228,7 +240,8 @@ def _delivery_outcomes(
 ) -> Iterator[Claim]:
     """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
     arrivals = sorted(
-        [one.taken for one in deliveries if one.taken is not None and one.taken.step <= until], key=trace.position
+        [traced.taken for traced in deliveries if traced.taken is not None and traced.taken.step <= until],
+        key=trace.position,
     )
     for turn in arrivals:
         if (

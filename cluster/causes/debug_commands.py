@@ -124,11 +124,13 @@ class Compare(msgspec.Struct, frozen=True):
 
 
 class Save(msgspec.Struct, frozen=True):
+    """Save the current branch as a repro file."""
+
     file: str
 
 
 class Blame(msgspec.Struct, frozen=True):
-    pass
+    """Find the step at which an injected bug causes the violation."""
 
 
 class Export(msgspec.Struct, frozen=True):
@@ -171,9 +173,9 @@ def parse_command(text: str) -> DebuggerCommand:
     if parser is None:
         return _lab_command(text, words[0])
     line = WordReader(text, words[1:])
-    asked = parser(line)
+    command = parser(line)
     line.end()
-    return asked
+    return command
 
 
 def command_name(text: str) -> str:
@@ -190,9 +192,9 @@ def command_name(text: str) -> str:
 def parse_pattern_line(text: str) -> Pattern:
     """Parse a line that contains only a pattern. Raise `UsageError`."""
     line = WordReader(text, split(text, signs=False))
-    found = read_pattern(line)
+    pattern = read_pattern(line)
     line.end()
-    return found
+    return pattern
 
 
 def _lab_command(text: str, first: Word) -> LabCommand:

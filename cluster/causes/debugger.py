@@ -39,7 +39,12 @@ from cluster.telemetry.turns import DISK, FIELDS, ORDER, REQUEST, TIMER
 
 FOUND_MAX: Final = 10  # matches that `find` lists; the rest are only counted
 NO_TURN_TEXT: Final = "no node event at this step (only client, timer or disk activity)"
-_NUMBERED: Final = {TIMER: "a timer on", DISK: "a disk write on", REQUEST: "a client request to", ORDER: "a command to"}
+_NON_MESSAGE_INPUTS: Final = {
+    TIMER: "a timer on",
+    DISK: "a disk write on",
+    REQUEST: "a client request to",
+    ORDER: "a command to",
+}
 Exporter = Callable[[RunTrace, int, int], Export]  # (trace, first step, last step)
 WriteFile = Callable[[str, bytes], None]
 
@@ -176,23 +181,25 @@ class ReadOnlyDebugger(Generic[R]):
 
     def answer(self, text: str) -> Answer:
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
-        asked = debug_commands.parse_command(text)
-        pattern = asked.place.pattern if isinstance(asked, debug_commands.GoTo) else getattr(asked, "pattern", None)
+        command = debug_commands.parse_command(text)
+        pattern = (
+            command.place.pattern if isinstance(command, debug_commands.GoTo) else getattr(command, "pattern", None)
+        )
         if pattern is not None:
             self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
-        handler = self.handlers.get(type(asked))
+        handler = self.handlers.get(type(command))
         if handler is None:
-            raise UsageError(self.unsupported_reason(asked))
-        return handler(self, asked)
+            raise UsageError(self.unsupported_reason(command))
+        return handler(self, command)
 
     def run_final_checks(self) -> None:
         """Run the final checks after the last command. Does nothing here: only a live cluster needs them."""
 
-    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
+    def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
         """Explain why this run does not support a command."""
-        if isinstance(asked, debug_commands.Break):
+        if isinstance(command, debug_commands.Break):
             return "breakpoints need a live cluster (--live); in this run, 'to PATTERN' goes to the next match"
-        if isinstance(asked, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):
+        if isinstance(command, debug_commands.Compare | debug_commands.Branches | debug_commands.Blame):
             return "a recording has no branches: this command needs a simulated run (a seed or a repro file)"
         return "a recording is read-only: to change a run, debug a seed or a repro file"
 
@@ -210,23 +217,23 @@ class ReadOnlyDebugger(Generic[R]):
             step=self.step, at_us=at_us, future=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
         )
 
-    def _go_to_step(self, step: int, said: str = "") -> Answer:
-        """Move to a step, and print `said` or, by default, the events of that step."""
+    def _go_to_step(self, step: int, description: str = "") -> Answer:
+        """Move to a step, and print `description` or, by default, the events of that step."""
         self.step = step
-        here = f"step {step}, {format_seconds(self.run.at_us(step))}"
-        if said:
-            return self._answer_with(f"{here}: {said}")
+        heading = f"step {step}, {format_seconds(self.run.at_us(step))}"
+        if description:
+            return self._answer_with(f"{heading}: {description}")
         reasons = render_reasons(claims_at_step(self.run.trace, step))
         return self._answer_with(
-            here, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
+            heading, *([f"  {reason.text}" for reason in reasons] or [f"  {NO_TURN_TEXT}"]), reasons=reasons
         )
 
-    def _to(self, asked: debug_commands.GoTo) -> Answer:
-        place = asked.place
+    def _to(self, command: debug_commands.GoTo) -> Answer:
+        position = command.place
         run = self.run
-        if place.pattern is not None:
-            return self._to_next(place.pattern)
-        match place.kind:
+        if position.pattern is not None:
+            return self._to_next(position.pattern)
+        match position.kind:
             case "begin":
                 return self._go_to_step(0)
             case "end":
@@ -235,13 +242,13 @@ class ReadOnlyDebugger(Generic[R]):
             case "violation":
                 return self.to_violation()
             case "message":
-                return self._to_message(place.number)
+                return self._to_message(position.number)
             case "time":
-                step = run.step_at(place.number)
+                step = run.step_at(position.number)
                 if step is None:
                     raise NotReached(f"the run ends at {format_seconds(run.at_us(run.steps_available))}")
                 return self._go_to_step(step)
-        return self._to_step(place.number)
+        return self._to_step(position.number)
 
     def _to_step(self, step: int) -> Answer:
         if not self.run.advance_to(step):
@@ -267,7 +274,7 @@ class ReadOnlyDebugger(Generic[R]):
         if self.run.violation is None:
             raise NotReached(f"no invariant is violated in {self.run.steps_available:,} steps")
         if violations := list_violations(self.run.trace):
-            step, violation = next((one for one in violations if one[0] > self.step), violations[-1])
+            step, violation = next((entry for entry in violations if entry[0] > self.step), violations[-1])
             return self._go_to_step(step, violation_text(violation.light, violation.evidence))
         return self._go_to_step(
             self.run.violation_step, violation_text(self.run.violation.light, self.run.violation.evidence)
@@ -282,23 +289,24 @@ class ReadOnlyDebugger(Generic[R]):
             raise NotReached(f"m{number} is still in flight when the run ends")
         return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.trace, number)), number))
 
-    def _move(self, asked: debug_commands.Move) -> Answer:
-        if self.step + asked.steps < 0:
-            raise NotReached(f"cannot go back {-asked.steps} from step {self.step}: the run starts at step 0")
-        return self._to_step(self.step + asked.steps)
+    def _move(self, command: debug_commands.Move) -> Answer:
+        if self.step + command.steps < 0:
+            raise NotReached(f"cannot go back {-command.steps} from step {self.step}: the run starts at step 0")
+        return self._to_step(self.step + command.steps)
 
-    def _continue(self, asked: debug_commands.Continue) -> Answer:
+    def _continue(self, command: debug_commands.Continue) -> Answer:
         """Move forward by a duration, or to the end of the run."""
-        place = (
-            debug_commands.RunPosition("time", self.run.at_us(self.step) + asked.for_us)
-            if asked.for_us
+        position = (
+            debug_commands.RunPosition("time", self.run.at_us(self.step) + command.for_us)
+            if command.for_us
             else debug_commands.RunPosition("end")
         )
-        return self._to(debug_commands.GoTo(place))
+        return self._to(debug_commands.GoTo(position))
 
     def _verdict(self) -> str:
-        found = self.run.violation
-        return "" if found is None else f"; {violation_text(found.light, found.evidence)}"
+        """Return a suffix that describes the run's violation, or "" if there is none."""
+        violation = self.run.violation
+        return "" if violation is None else f"; {violation_text(violation.light, violation.evidence)}"
 
     def _not_found_text(self, pattern: Pattern) -> str:
         since = f" after step {self.step:,}" if self.step else ""
@@ -306,40 +314,40 @@ class ReadOnlyDebugger(Generic[R]):
 
     # ---- questions ----------------------------------------------------------------------------------------------
 
-    def _find(self, asked: debug_commands.Find) -> Answer:
+    def _find(self, command: debug_commands.Find) -> Answer:
         """List the matches from the current step to the end of the run."""
-        found = list(self.run.hits(asked.pattern, self.step))
-        if not found:
-            return self._answer_with(self._not_found_text(asked.pattern))
+        hits = list(self.run.hits(command.pattern, self.step))
+        if not hits:
+            return self._answer_with(self._not_found_text(command.pattern))
         matches = [
-            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in found[:FOUND_MAX]
+            f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}" for hit in hits[:FOUND_MAX]
         ]
-        more = [f"and {len(found) - FOUND_MAX:,} more"] if len(found) > FOUND_MAX else []
-        return self._answer_with(*matches, *more, hits=found[:FOUND_MAX])
+        more = [f"and {len(hits) - FOUND_MAX:,} more"] if len(hits) > FOUND_MAX else []
+        return self._answer_with(*matches, *more, hits=hits[:FOUND_MAX])
 
-    def _why(self, asked: debug_commands.Why) -> Answer:
-        reasons = render_reasons(self.explain(asked))
+    def _why(self, command: debug_commands.Why) -> Answer:
+        reasons = render_reasons(self.explain(command))
         if not reasons:
-            raise NotReached(self._no_reason_text(asked))
+            raise NotReached(self._no_reason_text(command))
         width = len(str(max(reason.step for reason in reasons)))
         return self._answer_with(*(f"{reason.step:>{width}}  {reason.text}" for reason in reasons), reasons=reasons)
 
-    def explain(self, asked: debug_commands.Why) -> list[Claim]:
+    def explain(self, command: debug_commands.Why) -> list[Claim]:
         """Answer a `why` question as claims. Return nothing if its subject is not in the run."""
         trace = self.run.trace
-        if asked.violation:
+        if command.violation:
             return self._why_violated()
-        if asked.message:
-            self.run.find_message(asked.message)
-            return why_message(trace, asked.message)
-        if asked.step is not None:
-            if not self.run.advance_to(asked.step):
+        if command.message:
+            self.run.find_message(command.message)
+            return why_message(trace, command.message)
+        if command.step is not None:
+            if not self.run.advance_to(command.step):
                 raise NotReached(f"the run ends at step {self.run.steps_available:,}")
-            return why_step(trace, asked.step)
-        if asked.pattern is not None:
+            return why_step(trace, command.step)
+        if command.pattern is not None:
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
-            return why_newest(trace, asked.pattern, self.run.nodes, self.step or self.run.steps_available)
+            return why_newest(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
         if self._current_hit is not None and self._current_hit.stand < self._current_hit.step:
             return why_hit(trace, self._current_hit)
         return why_step(trace, self.step)
@@ -349,43 +357,43 @@ class ReadOnlyDebugger(Generic[R]):
         trace = self.run.trace
         if self.step not in dict(list_violations(trace)):
             self.to_violation()
-        found = self.run.violation
+        first_violation = self.run.violation
         violation = dict(list_violations(trace)).get(self.step)
-        assert found is not None, "the current step is that of a violation"
-        if violation is not None and not found.witness:
+        assert first_violation is not None, "the current step is that of a violation"
+        if violation is not None and not first_violation.witness:
             return explain_violation(trace, violation, self.step, self.run.nodes, self.run.mistakes)
-        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in found.observations]
-        witnesses = witnesses or [Witnessed(self.step, "", line) for line in found.witness]
+        witnesses = [Witnessed(self._step_of(cited), cited.node, cited.text) for cited in first_violation.observations]
+        witnesses = witnesses or [Witnessed(self.step, "", line) for line in first_violation.witness]
         named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
         causes = (
             why_step(trace, self.step)
             if trace.at(self.step)
             else describe_nodes(trace, named or self.run.nodes, self.step)
         )
-        return [InvariantViolated(self.step, found.light, found.evidence), *witnesses, *causes]
+        return [InvariantViolated(self.step, first_violation.light, first_violation.evidence), *witnesses, *causes]
 
     def _step_of(self, cited: CitedObservation) -> int:
         step = self.run.step_at(cited.at_us)
         return self.step if step is None else step
 
-    def _no_reason_text(self, asked: debug_commands.Why) -> str:
-        if asked.message:
-            return self._no_message_text(asked.message)
-        if asked.pattern is not None:
+    def _no_reason_text(self, command: debug_commands.Why) -> str:
+        if command.message:
+            return self._no_message_text(command.message)
+        if command.pattern is not None:
             step = self.step or self.run.steps_available
             gaps = gap_claims(self.run.trace, self.run.nodes, 0, step)
             if gaps:
-                no_match = f"the trace has no '{asked.pattern.text}' up to step {step}"
+                no_match = f"the trace has no '{command.pattern.text}' up to step {step}"
                 return f"{no_match}, but it is incomplete; {render(gaps[0])}"
-            return f"no match for '{asked.pattern.text}' up to step {step}{self._later_hint(asked.pattern)}"
-        return f"step {self.step if asked.step is None else asked.step}: {NO_TURN_TEXT}"
+            return f"no match for '{command.pattern.text}' up to step {step}{self._later_hint(command.pattern)}"
+        return f"step {self.step if command.step is None else command.step}: {NO_TURN_TEXT}"
 
     def _no_message_text(self, number: int) -> str:
         """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
         turn = self.run.trace.handler_of(number)
-        if turn is None or turn.took not in _NUMBERED:
+        if turn is None or turn.took not in _NON_MESSAGE_INPUTS:
             return f"there is no message m{number} in {self.run.steps_available:,} steps"
-        return f"m{number} is {_NUMBERED[turn.took]} {turn.node}, not a message"
+        return f"m{number} is {_NON_MESSAGE_INPUTS[turn.took]} {turn.node}, not a message"
 
     def _later_hint(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""
@@ -398,15 +406,15 @@ class ReadOnlyDebugger(Generic[R]):
             matches = [(hit.step, hit.text) for hit in islice(self.run.hits(pattern, self.step), 1)]
         return "".join([f". Try 'to {step}': {text}" for step, text in matches]) or ", or later"
 
-    def _show(self, asked: debug_commands.Show) -> Answer:
-        self._check_nodes(asked.nodes)
+    def _show(self, command: debug_commands.Show) -> Answer:
+        self._check_nodes(command.nodes)
         members = self.run.nodes
         trace = self.run.trace
-        nodes = resolve_targets(trace, asked.nodes, members, self.step) if asked.nodes else members
-        if asked.part in FIELDS:
-            return self._answer_with(*(self._field_text(node, asked.part) for node in nodes))
-        if asked.part:
-            return self._answer_with(*self._describe_state(nodes, asked.part))
+        nodes = resolve_targets(trace, command.nodes, members, self.step) if command.nodes else members
+        if command.part in FIELDS:
+            return self._answer_with(*(self._field_text(node, command.part) for node in nodes))
+        if command.part:
+            return self._answer_with(*self._describe_state(nodes, command.part))
         return self._answer_with(
             *([render(node_status(trace, node, self.step)) for node in nodes] or ["no leader at this step"])
         )
@@ -426,22 +434,22 @@ class ReadOnlyDebugger(Generic[R]):
             for line in (f"{node} {part}", *describe_recorded_log(self.run.trace, node, self.step))
         ]
 
-    def _export(self, asked: debug_commands.Export) -> Answer:
+    def _export(self, command: debug_commands.Export) -> Answer:
         self.run.finish()
         trace = self.run.trace
         steps = self.run.steps_available
-        first = asked.first
-        last = min(asked.last or steps, steps)
+        first = command.first
+        last = min(command.last or steps, steps)
         if first > last:
             raise UsageError(f"no steps from {first} to {last}: the run has {steps:,} steps")
-        if asked.format not in self.formats:
-            raise UsageError(f"unsupported format {asked.format!r} (choose from {', '.join(self.formats)})")
-        export = self.formats[asked.format](trace, first, last)
-        if asked.file == "-":
+        if command.format not in self.formats:
+            raise UsageError(f"unsupported format {command.format!r} (choose from {', '.join(self.formats)})")
+        export = self.formats[command.format](trace, first, last)
+        if command.file == "-":
             return self._answer_with(*export.document.splitlines())
-        self._write(asked.file, export.document.encode())
-        notes = [f"  {note}" for note in notes_for(asked.format, export)]
-        return self._answer_with(f"{asked.file}: exported steps {first} to {last}", *notes)
+        self._write(command.file, export.document.encode())
+        notes = [f"  {note}" for note in notes_for(command.format, export)]
+        return self._answer_with(f"{command.file}: exported steps {first} to {last}", *notes)
 
     handlers: ClassVar[Mapping[type, Callable[[Any, Any], Answer]]] = {
         debug_commands.GoTo: _to,

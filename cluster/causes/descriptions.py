@@ -1,4 +1,7 @@
-"""Describes single trace records for the diagram, searches and exports. The wording comes from `rendering`."""
+"""Describes single trace records for the diagram, searches and exports. The wording comes from `rendering`.
+
+A turn is one node's handling of one input.
+"""
 
 from __future__ import annotations
 
@@ -58,10 +61,10 @@ def describe_entry(entry: Entry) -> str:
     if entry.kind == EntryKind.NOOP:
         return "no-op (new leader's first entry)"
     if entry.kind == EntryKind.CONFIG:
-        group = decode_membership(entry.data)
-        others = (("outgoing voters", group.outgoing), ("learners", group.learners))
+        membership = decode_membership(entry.data)
+        others = (("outgoing voters", membership.outgoing), ("learners", membership.learners))
         return ", ".join(
-            [f"voters {' '.join(group.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)]
+            [f"voters {' '.join(membership.voters)}", *(f"{what} {' '.join(nodes)}" for what, nodes in others if nodes)]
         )
     command = decode_write(entry.data)
     if not isinstance(command, Stamped):
@@ -91,6 +94,6 @@ def describe_sent_messages(turn: Turn) -> list[str]:
     return [rendering.render(claim) for claim in sent_claims(turn)]
 
 
-def describe_happening(happening: ExternalEvent) -> str:
+def describe_happening(external_event: ExternalEvent) -> str:
     """Describe a fault, a process change or a violation."""
-    return rendering.render(claim_of_happening(happening))
+    return rendering.render(claim_of_happening(external_event))

@@ -62,6 +62,7 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     Attributes:
         messages: Message ids, in the order in which they were received or lost.
         turns: The turns that received those messages or, in a note, the node's local event.
+        happenings: In a fault row, the faults, process state changes and violations.
         inside: In a fold, the rows that it collapses.
         took: The kind of all messages in the row.
         kinds: In a fold, the number of messages of each kind.
@@ -92,14 +93,14 @@ def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[Diag
     """Return the rows for steps `first` to `last`. A fold that crosses a boundary is trimmed to the range."""
     found: list[DiagramRow] = []
     for row in rows:
-        held = row.inside or (row,)
-        inside = [one for one in held if one.last >= first and one.step <= last]
-        if len(inside) == len(held):
+        contained = row.inside or (row,)
+        inside = [inner for inner in contained if inner.last >= first and inner.step <= last]
+        if len(inside) == len(contained):
             found.append(row)
             continue
         folds = _Folds()
-        for one in inside:
-            folds.wait(one)
+        for inner in inside:
+            folds.wait(inner)
         found += folds.rows_with(())
     return found
 
@@ -137,10 +138,12 @@ class _OpenRow:
         self._closed: DiagramRow | None = None
 
     def node_is_ahead(self, node: NodeId, step: int) -> None:
+        """Record that an earlier row already shows the role change that `node` makes at the later `step`."""
         self._ahead[node] = step
         self._closed = None
 
     def join(self, step: int) -> None:
+        """Extend the row to cover `step`."""
         self.steps.append(step)
         self._closed = None
 
@@ -171,7 +174,7 @@ class Diagram:
 
     def __init__(self, trace: RunTrace) -> None:
         self.trace = trace
-        self._happenings = self._turns = self._losses = 0  # the numbers of records processed so far
+        self._events = self._turns = self._losses = 0  # the numbers of records processed so far
         self._rows: list[_OpenRow] = []  # the newest rows, which can still grow
         self._older = _Folds()
         self._older_count = 0
@@ -180,13 +183,14 @@ class Diagram:
         self._joinable: dict[object, _OpenRow] = {}
 
     def rows(self) -> tuple[DiagramRow, ...]:
+        """Lay out the records that were added since the last call, and return all rows."""
         for record in self._new_records():
             if isinstance(record, Turn):
                 self._add_turn(record)
             elif isinstance(record, LostMessage):
                 self._add_loss(record)
             else:
-                self._add_happening(record)
+                self._add_event(record)
         older = list(takewhile(lambda row: self._rows[-1].at_us - row.at_us > ROW_SPAN_MAX_US, self._rows))
         self._rows = self._rows[len(older) :]
         self._older_count += len(older)
@@ -196,17 +200,17 @@ class Diagram:
 
     def _new_records(self) -> Iterable[Turn | LostMessage | ExternalEvent]:
         """Return the unprocessed records by step. Within a step: faults, node inputs, losses, then violations."""
-        happenings = self.trace.events[self._happenings :]
+        events = self.trace.events[self._events :]
         turns = self.trace.turns[self._turns :]
         losses = self.trace.losses[self._losses :]
-        self._happenings += len(happenings)
+        self._events += len(events)
         self._turns += len(turns)
         self._losses += len(losses)
         records: list[tuple[int, int, Turn | LostMessage | ExternalEvent]] = [
-            (one.step, 3 * isinstance(one.event, LightChanged), one) for one in happenings
+            (item.step, 3 * isinstance(item.event, LightChanged), item) for item in events
         ]
-        records += [(one.step, 1, one) for one in turns]
-        records += [(one.step, 2, one) for one in losses]
+        records += [(item.step, 1, item) for item in turns]
+        records += [(item.step, 2, item) for item in losses]
         records.sort(key=lambda entry: entry[:2])
         return (record for _, _, record in records)
 
@@ -218,6 +222,7 @@ class Diagram:
     # ---- turns --------------------------------------------------------------------------------------------------
 
     def _add_turn(self, turn: Turn) -> None:
+        """Add a turn to a message row, or as a note if it is a significant local event. Skip other local events."""
         role = turn.change("role")
         before = self._role_of.get(turn.node, "follower")
         if role is not None:
@@ -249,14 +254,14 @@ class Diagram:
 
     def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
         """Join an existing row and return it, or return None if no row can take the message in causal order."""
-        seen = self._row_of.get(turn.node, -1)
+        last_place = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast or responses, turn.at_us)
         if row is None:
             return None
         if broadcast is not None:
-            fits = seen < row.place
+            fits = last_place < row.place
         else:
-            fits = seen == row.place and self._row_of.get(sent.sender, -1) < row.place
+            fits = last_place == row.place and self._row_of.get(sent.sender, -1) < row.place
         if not fits:
             return None
         row.kind = GATHER if broadcast is None else FAN
@@ -290,31 +295,33 @@ class Diagram:
             # Keep later votes below this row: one of them may decide the election in place of the lost vote.
             self._row_of[sent.receiver] = max(row.place, self._row_of.get(sent.receiver, 0))
 
-    def _add_happening(self, happening: ExternalEvent) -> None:
+    def _add_event(self, external_event: ExternalEvent) -> None:
         """Add a fault or process event. Events of one step share a row, and so do consecutive first starts."""
         row = self._rows[-1] if self._rows else None
         if (
             row is None
             or row.kind != FAULT
-            or not (row.steps[0] == happening.step or all(map(is_first_start, (*row.happenings, happening))))
+            or not (row.steps[0] == external_event.step or all(map(is_first_start, (*row.happenings, external_event))))
         ):
-            row = self._new_row(FAULT, happening.step, happening.event.at_us)
-        row.join(happening.step)
-        row.happenings.append(happening)
-        if isinstance(happening.event, ProcessChanged):
-            self._row_of[happening.event.node] = row.place
+            row = self._new_row(FAULT, external_event.step, external_event.event.at_us)
+        row.join(external_event.step)
+        row.happenings.append(external_event)
+        if isinstance(external_event.event, ProcessChanged):
+            self._row_of[external_event.event.node] = row.place
 
 
-def is_first_start(happening: ExternalEvent) -> bool:
+def is_first_start(external_event: ExternalEvent) -> bool:
     """Check whether this is the first start of a process, and not the end of a crash or a pause."""
     return (
-        isinstance(happening.event, ProcessChanged) and happening.event.state == "up" and not happening.previous_state
+        isinstance(external_event.event, ProcessChanged)
+        and external_event.event.state == "up"
+        and not external_event.previous_state
     )
 
 
 def is_violation_row(row: DiagramRow) -> bool:
     """Check whether a row shows an invariant violation."""
-    return any(isinstance(one.event, LightChanged) for one in row.happenings)
+    return any(isinstance(record.event, LightChanged) for record in row.happenings)
 
 
 def _has_visible_effect(turn: Turn) -> bool:
@@ -344,33 +351,34 @@ class _Folds:
         self._kinds: Counter[str] = Counter()  # the waiting messages by kind
         self._lost = 0
         self._last = 0  # the last step of the routine rows
-        self._before_us: Micros = 0
+        self._previous_row_us: Micros = 0
 
     def add(self, row: _OpenRow) -> None:
         """Add the next row, which must be complete."""
         if row.routine:
             self.wait(row.closed())
             return
-        self._fold(quiet=row.at_us - self._before_us > ROW_SPAN_MAX_US)
+        self._fold(quiet=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
         self._rows.append(row.closed())
-        self._before_us = row.at_us
+        self._previous_row_us = row.at_us
 
     def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
         """Return all rows as if the trace ended after `newest`. This does not modify the object."""
-        whole = _Folds()
-        whole._rows = self._rows.copy()
-        whole._waiting = self._waiting.copy()
-        whole._routine = self._routine.copy()
-        whole._kinds = self._kinds.copy()
-        whole._lost = self._lost
-        whole._last = self._last
-        whole._before_us = self._before_us
+        folds = _Folds()
+        folds._rows = self._rows.copy()
+        folds._waiting = self._waiting.copy()
+        folds._routine = self._routine.copy()
+        folds._kinds = self._kinds.copy()
+        folds._lost = self._lost
+        folds._last = self._last
+        folds._previous_row_us = self._previous_row_us
         for row in newest:
-            whole.add(row)
-        whole._fold(quiet=True)
-        return tuple(whole._rows)
+            folds.add(row)
+        folds._fold(quiet=True)
+        return tuple(folds._rows)
 
     def wait(self, row: DiagramRow) -> None:
+        """Queue a routine or gossip row for the next fold."""
         self._waiting.append(row)
         if row.took != GOSSIP:
             self._routine.append(row)
@@ -386,7 +394,7 @@ class _Folds:
             timed = routine or waiting
             kinds = tuple([(kind, number) for kind, number in self._kinds.items() if number])
             last = self._last or max([row.last for row in waiting])
-            at_us = max(timed[0].at_us, self._before_us)  # gossip may be older, but row times must not decrease
+            at_us = max(timed[0].at_us, self._previous_row_us)  # gossip may be older, but row times must not decrease
             self._rows.append(
                 DiagramRow(FOLD, timed[0].step, last, at_us, inside=tuple(waiting), kinds=kinds, lost=self._lost)
             )

@@ -19,7 +19,13 @@ from cluster.telemetry.turns import Turn
 
 
 class HeldEntry(msgspec.Struct, frozen=True):
-    """An entry in one log, from turn `got` until turn `gone` (None: still there). `source` is None after a gap."""
+    """An entry in one node's log.
+
+    Attributes:
+        got: The turn in which the node obtained the entry.
+        gone: The turn in which the node lost the entry, or None if the entry is still in the log.
+        source: Where the entry came from, or None if a gap in the trace hides that.
+    """
 
     term: int
     got: Turn
@@ -97,7 +103,7 @@ def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderCo
     candidates = [(turn, report) for turn, report in reversed(reports) if report.term <= term]
     if not candidates:
         return None
-    turn, report = max(candidates, key=lambda one: (one[1].term, one[0].node == node))
+    turn, report = max(candidates, key=lambda candidate: (candidate[1].term, candidate[0].node == node))
     # A later configuration could be hidden in a gap of that leader or, if its term is over, of any node.
     suspects = (turn.node,) if report.term == term else trace.nodes
     if any(trace.gap(suspect, turn.step, until) is not None for suspect in suspects):
@@ -126,6 +132,7 @@ def count_quorum(
 
 
 def _holds_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
+    """Check whether `node` has the entry on disk after step `until`. Return None if the trace does not show it."""
     if trace.gap_at(node, until) is not None:
         return None
     state = trace.logs.at(node, until)
@@ -138,6 +145,7 @@ def first_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: in
 
 
 def _ever_synced(trace: RunTrace, node: NodeId, index: int, term: int, until: int) -> bool | None:
+    """Check whether `node` synced the entry at any time up to `until`. Return None if the trace does not show it."""
     if first_synced(trace, node, index, term, until) is not None:
         return True
     created = creation_step(trace, index, term, until)

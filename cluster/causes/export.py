@@ -6,7 +6,7 @@ import msgspec
 
 
 class Export(msgspec.Struct, frozen=True):
-    """An exported document, with the figures from which the hints for the user are built."""
+    """An exported document, with the counts from which `export_notes` builds hints for the user."""
 
     document: str
     events: int = 0  # ShiViz: the number of events

@@ -12,13 +12,13 @@ from cluster.causes.mermaid import CHARACTERS_MAX
 _QUICK_EVENTS: Final = 5_000
 
 
-def notes_for(form: str, export: Export) -> Iterator[str]:
+def notes_for(format_name: str, export: Export) -> Iterator[str]:
     """Yield the hints to print after an export: which viewer opens it, and what was left out."""
-    if form == "shiviz":
+    if format_name == "shiviz":
         yield "open the file in ShiViz: “Try out ShiViz”, then “Select a file”"
         if export.events > _QUICK_EVENTS:
             yield f"ShiViz is slow with {export.events:,} events: use 'from' and 'to' to select fewer steps"
-    if form == "chrome":
+    if format_name == "chrome":
         yield "open the file in Perfetto: https://ui.perfetto.dev"
     if (step := export.ends_before_step) is not None:
         yield (

@@ -22,7 +22,12 @@ _step = attrgetter("step")
 
 
 class LogState(msgspec.Struct, frozen=True, gc=False):
-    """A node's log after `turn`, including compacted entries. `source` is where its newest entries came from."""
+    """A node's log after `turn`, including compacted entries.
+
+    Attributes:
+        runs: The (first index, term) of each run of consecutive entries with the same term, oldest first.
+        source: Where the newest entries came from.
+    """
 
     step: int
     turn: Turn | None
@@ -46,7 +51,7 @@ EMPTY_LOG: Final = LogState(0, None, (), 0, 0, None)
 
 
 class LogReplay:
-    """The states of all logs. `add` every turn, in order."""
+    """The history of every node's log. Call `add` for every turn, in order."""
 
     def __init__(self) -> None:
         self._logs: dict[NodeId, list[LogState]] = {}
@@ -89,12 +94,12 @@ def _runs_after(
     """Work out the terms in a node's log after a turn that changed it."""
     last_index = fields["last_index"]
     last_term = fields["last_term"]
-    own = logs.get(turn.node, [])
+    node_states = logs.get(turn.node, [])
     if turn.took in (START, RECORD):
-        return _runs_ending_with(own, last_index, last_term), EntrySource.DISK if turn.took == START else None
+        return _runs_ending_with(node_states, last_index, last_term), EntrySource.DISK if turn.took == START else None
     if (snapshot := _installed(turn)) is not None:
         return _runs_ending_with(logs.get(snapshot.leader, []), snapshot.index, snapshot.term), EntrySource.SNAPSHOT
-    before = own[-1] if own else EMPTY_LOG
+    before = node_states[-1] if node_states else EMPTY_LOG
     kept = before.last_index if turn.cut is None else turn.cut[0] - 1
     runs = before.runs if turn.cut is None else _prefix(before.runs, kept)
     if last_index <= kept:

@@ -61,11 +61,11 @@ _RECORDED: Final = (FaultBegan, FaultEnded, FreezeChanged, LightChanged, Process
 class TraceMerger:
     """Orders reports by time and converts them to trace records.
 
-    Call `add_reports` and `add_event` in any order. `settle` then passes the records to the `hear` callback.
+    Call `add_reports` and `add_event` in any order. `settle` then passes the records to the `on_record` callback.
     """
 
-    def __init__(self, hear: Callable[[Record], None], began_us: Micros) -> None:
-        self._add_record = hear
+    def __init__(self, on_record: Callable[[Record], None], began_us: Micros) -> None:
+        self._add_record = on_record
         self.times = array("q", (0,))  # the trace time of each step
         self._began_us = began_us  # moves forward by the length of each freeze
         self._frozen_since_us: Micros = 0
@@ -155,12 +155,13 @@ class TraceMerger:
 
     def _interrupt(self, node: NodeId, cause: GapCause) -> None:
         """Start a gap in the trace of `node`, or of all nodes if it is empty."""
-        for each in [node] if node else self._fields:
-            self._add_record(TraceInterrupted(len(self.times), each, cause))
+        for affected in [node] if node else self._fields:
+            self._add_record(TraceInterrupted(len(self.times), affected, cause))
         if cause is GapCause.DROPPED:
             self._stale.add(node)
 
     def _on_turn(self, node: NodeId, report: TurnReport) -> None:
+        """Add a node's turn. After a gap, the first report with fields also restores the node's state."""
         if report.input == RECORD and node in self._fields:
             self._stale.add(node)  # tracing was off
         if node not in self._stale or not report.fields:
@@ -185,33 +186,35 @@ class TraceMerger:
 
     def _add_turn(self, node: NodeId, report: TurnReport) -> None:
         step, now = self._begin_step(report.at_us)
-        taken = report.input
+        reported_input = report.input
         number = 0
-        input = Tick() if isinstance(taken, str) else taken
-        beats = isinstance(input, FromPeer) and _is_heartbeat(input.message)
+        input = Tick() if isinstance(reported_input, str) else reported_input
+        is_heartbeat = isinstance(input, FromPeer) and _is_heartbeat(input.message)
         if isinstance(input, FromPeer | FromGossip):
             delivery = self._pop_in_flight(input.sender, node, input.message)
             if delivery is None:  # sent before tracing began
-                took = message_kind(input.message, beat=beats)
+                kind = message_kind(input.message, beat=is_heartbeat)
             else:
-                took = delivery.kind
+                kind = delivery.kind
                 number = delivery.number
         else:
-            took = taken if isinstance(taken, str) else input_kind(input)
+            kind = reported_input if isinstance(reported_input, str) else input_kind(input)
         trigger = number or self._next_number()
-        sent = tuple([self._track_sent(step, now, node, to, message, beats=beats) for to, message in report.sent])
+        sent = tuple(
+            [self._track_sent(step, now, node, to, message, is_heartbeat=is_heartbeat) for to, message in report.sent]
+        )
         fields = self._fields.setdefault(node, FieldTracker())
         changed = fields.changes(report.fields, report.now - now) if report.fields else ()
-        reports = self._configuration_report(node, report) if took == RECORD else report.reports
-        self._add_record(Turn(step, now, node, took, trigger, input, changed, sent, report.writes, reports))
-        for receiver in sorted({one.receiver for one in sent}):
+        reports = self._configuration_report(node, report) if kind == RECORD else report.reports
+        self._add_record(Turn(step, now, node, kind, trigger, input, changed, sent, report.writes, reports))
+        for receiver in sorted({outgoing.receiver for outgoing in sent}):
             if self._processes.get(receiver) == "down":
                 self._lose_in_flight(receiver, step, now)
 
     def _track_sent(
-        self, step: int, now: Micros, node: NodeId, to: NodeId, message: WireMessage, *, beats: bool
+        self, step: int, now: Micros, node: NodeId, to: NodeId, message: WireMessage, *, is_heartbeat: bool
     ) -> SentMessage:
-        kind = message_kind(message, beat=beats or _is_heartbeat(message))
+        kind = message_kind(message, beat=is_heartbeat or _is_heartbeat(message))
         sent = SentMessage(self._next_number(), step, now, node, to, kind, message)
         self._in_flight.setdefault(to, {}).setdefault((node, message), deque()).append(sent)
         return sent

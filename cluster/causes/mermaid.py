@@ -29,13 +29,13 @@ _ROUTINE = (HEARTBEAT, HEARTBEAT_RESPONSE, GOSSIP)
 def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as a sequence diagram."""
     nodes = [escape_identifier(node) for node in _participants(trace, first, last)]
-    everyone = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
+    all_nodes = nodes[0] if len(nodes) == 1 else f"{nodes[0]},{nodes[-1]}"
     head = ["sequenceDiagram", *(f"    participant {node}" for node in nodes)]
     lines = head
     length = sum(len(line) + 1 for line in head)
-    for step, text in _lines(trace, everyone, first, last):
+    for step, text in _lines(trace, all_nodes, first, last):
         line = f"    {text}"
-        end = f"    Note over {everyone}: the diagram ends here, before step {step}"
+        end = f"    Note over {all_nodes}: the diagram ends here, before step {step}"
         if length + len(line) + len(end) + 2 > CHARACTERS_MAX:
             return Export("\n".join([*lines, end, ""]), ends_before_step=step)
         lines.append(line)
@@ -52,24 +52,24 @@ def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
 
 
-def _lines(trace: RunTrace, everyone: str, first: int, last: int) -> Iterator[tuple[int, str]]:
+def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[tuple[int, str]]:
     omitted = 0  # omitted messages that no note has counted yet
-    for step, one in _in_order(trace, first, last):
-        if isinstance(one, Turn) and one.took in _ROUTINE and not _describe_changes(one):
+    for step, item in _in_order(trace, first, last):
+        if isinstance(item, Turn) and item.took in _ROUTINE and not _describe_changes(item):
             omitted += 1
             continue
         texts = (
-            [f"Note over {everyone}: {escape_mermaid(one)}"]
-            if isinstance(one, str)
-            else list(_lines_of_turn(trace, one))
+            [f"Note over {all_nodes}: {escape_mermaid(item)}"]
+            if isinstance(item, str)
+            else list(_lines_of_turn(trace, item))
         )
         if texts and omitted >= _OMITTED_MIN:
-            yield step, f"Note over {everyone}: {_routine(omitted)}"
+            yield step, f"Note over {all_nodes}: {_routine(omitted)}"
             omitted = 0
         for text in texts:
             yield step, text
     if omitted:
-        yield last, f"Note over {everyone}: {_routine(omitted)}"
+        yield last, f"Note over {all_nodes}: {_routine(omitted)}"
 
 
 def _routine(count: int) -> str:
@@ -78,19 +78,21 @@ def _routine(count: int) -> str:
 
 def _in_order(trace: RunTrace, first: int, last: int) -> list[tuple[int, Turn | str]]:
     turns: list[tuple[int, Turn | str]] = [(turn.step, turn) for turn in trace.turns if first <= turn.step <= last]
-    done = [one for one in trace.events if first <= one.step <= last]
-    notes = [(step, _describe_events(list(group))) for (step, _), group in groupby(done, key=_event_key)]
-    return sorted([*turns, *notes], key=lambda one: one[0])
+    events = [record for record in trace.events if first <= record.step <= last]
+    notes = [(step, _describe_events(list(group))) for (step, _), group in groupby(events, key=_event_key)]
+    return sorted([*turns, *notes], key=lambda record: record[0])
 
 
-def _event_key(one: ExternalEvent) -> tuple[int, str]:
+def _event_key(record: ExternalEvent) -> tuple[int, str]:
     """Return a grouping key that is equal for processes with the same state change in the same step."""
-    event = one.event
-    return one.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_happening(one)
+    event = record.event
+    return record.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_happening(
+        record
+    )
 
 
 def _describe_events(group: list[ExternalEvent]) -> str:
-    nodes = [one.event.node for one in group if isinstance(one.event, ProcessChanged)]
+    nodes = [record.event.node for record in group if isinstance(record.event, ProcessChanged)]
     if len(nodes) <= 1:
         return describe_happening(group[0])
     subject = ", ".join(nodes) if len(nodes) <= _NAMED_UP_TO else f"{len(nodes)} nodes"

@@ -1,4 +1,8 @@
-"""Claims that restate single records of a trace: a turn, a message, a loss, a fault, a gap."""
+"""Converts single trace records (turns, messages, losses, faults and gaps) to claims.
+
+A claim is one checkable statement of a `why` answer (see `claims`). A turn is one node's handling of one input, and
+`Turn.took` is the kind of that input. A gap is a period that is missing from a node's trace.
+"""
 
 from __future__ import annotations
 
@@ -84,12 +88,15 @@ def sent_claims(turn: Turn) -> list[claims.MessagesSent]:
 def responsible_fault(trace: RunTrace, lost: LostMessage) -> int:
     """Return the id of the fault that caused a loss, or 0 if the trace does not identify it.
 
-    A link with several faults names the one most likely to drop messages, which need not be the overflowing throttle.
+    On a link with several faults, the loss record names the fault that is most likely to drop messages. If a throttled
+    link overflowed, that id is used only if it belongs to a throttle fault.
     """
     if lost.why != "throttle":
         return lost.fault
     throttles = (
-        one.event.id for one in trace.events if isinstance(one.event, FaultBegan) and one.event.kind == "throttle"
+        record.event.id
+        for record in trace.events
+        if isinstance(record.event, FaultBegan) and record.event.kind == "throttle"
     )
     return lost.fault if lost.fault in throttles else 0
 
@@ -108,7 +115,7 @@ def group_losses(trace: RunTrace, losses: Iterable[LostMessage]) -> list[tuple[i
 def requests_of(turn: Turn) -> tuple[FromClient, ...]:
     """Return the client requests that a turn handled."""
     inputs = turn.input.requests if isinstance(turn.input, FromClients) else (turn.input,)
-    return tuple([one for one in inputs if isinstance(one, FromClient)])
+    return tuple([request for request in inputs if isinstance(request, FromClient)])
 
 
 def operation_of(request: FromClient) -> object:
@@ -130,7 +137,8 @@ def summarize_operation(operation: object) -> Operation:
 def is_election_timeout(turn: Turn) -> bool:
     """Check whether the election timer expired in a turn.
 
-    A new process and a leader that steps down also set the timer, but they had none running.
+    A change of the election deadline is not enough: a new process and a leader that steps down also set a deadline,
+    although no election timer was running before.
     """
     role = turn.change("role")
     timer = turn.change("election_due_us")
@@ -143,7 +151,10 @@ def is_election_timeout(turn: Turn) -> bool:
 
 
 def effects_of(turn: Turn) -> Effects:
-    """Return the changes that a turn caused. A start and the beginning of a trace reveal a state, but change none."""
+    """Return the changes that a turn caused.
+
+    START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
+    """
     if turn.took in (START, RECORD):
         return Effects()
     leader = turn.change("leader")
@@ -180,9 +191,12 @@ def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
             summary = _summarize(
                 0 if sent is None else sent.number, turn.took, turn.sender, turn.node, turn.input.message
             )
-            responses = (one.message for one in turn.sent if one.receiver == turn.sender)
+            responses = (outgoing.message for outgoing in turn.sent if outgoing.receiver == turn.sender)
             return MessageInput(
-                summary, rejected=any(isinstance(one, AppendEntriesResponse) and not one.accepted for one in responses)
+                summary,
+                rejected=any(
+                    isinstance(outgoing, AppendEntriesResponse) and not outgoing.accepted for outgoing in responses
+                ),
             )
         case Tick():
             return claims.TimerInput(is_election_timeout(turn))
@@ -222,14 +236,14 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 
 
 def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
-    """Describe any turn. One that begins or resumes a trace handled no input, so report the gap before it."""
+    """Return the claim for a turn. A RECORD turn (tracing starts) has no input, so report the gap before it."""
     if turn.took != RECORD:
         return describe_handled(trace, turn)
     return gap_claim(trace.gap_before(turn), turn.step)
 
 
 def gap_claim(gap: Gap, step: int) -> TraceIncomplete:
-    """Report a gap in an answer about `step`."""
+    """Return a claim that part of the trace is missing, placed at `step` or at the gap's end if that is earlier."""
     return TraceIncomplete(
         step if gap.until is None else min(step, gap.until), gap.node, gap.cause, gap.after, gap.until
     )
@@ -261,13 +275,13 @@ def node_status(trace: RunTrace, node: NodeId, step: int) -> claims.NodeStatus |
     )
 
 
-def claim_of_happening(happening: ExternalEvent) -> Claim:
-    """Describe a fault, a process change or a violation."""
-    event = happening.event
+def claim_of_happening(external_event: ExternalEvent) -> Claim:
+    """Return the claim for an external event: a fault, a process state change or an invariant violation."""
+    event = external_event.event
     if isinstance(event, FaultBegan):
-        return claims.FaultStarted(happening.step, event.id, event.text, None)
+        return claims.FaultStarted(external_event.step, event.id, event.text, None)
     if isinstance(event, FaultEnded):
-        return claims.FaultStopped(happening.step, event.id, event.why)
+        return claims.FaultStopped(external_event.step, event.id, event.why)
     if isinstance(event, LightChanged):
-        return claims.InvariantViolated(happening.step, event.light, event.evidence)
-    return claims.ProcessStateChanged(happening.step, event.node, event.state, event.why)
+        return claims.InvariantViolated(external_event.step, event.light, event.evidence)
+    return claims.ProcessStateChanged(external_event.step, event.node, event.state, event.why)

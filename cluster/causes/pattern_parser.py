@@ -95,6 +95,7 @@ class WordReader:
         return self._words[1].key if len(self._words) > 1 else ""
 
     def take(self, expected: str) -> Word:
+        """Consume and return the next word. At the end of the line, raise an error that names `expected`."""
         if not self._words:
             raise incomplete_command(self.text, expected)
         return self._words.pop(0)
@@ -115,6 +116,7 @@ class WordReader:
         return found
 
     def end(self) -> None:
+        """Raise `UsageError` if any words remain."""
         if self._words:
             raise UsageError(f"column {self._words[0].column}: unexpected argument {self._words[0].text!r}")
 
@@ -129,12 +131,12 @@ def read_pattern(line: WordReader) -> Pattern:
     if is_node_id(line.next):
         return _pattern_of_node(line, line.take(""))
     first = line.take("a pattern such as 'role leader' or 'RequestVote from n4'")
-    begins = first.column - 1
+    start = first.column - 1
     event = _EVENT_ALIASES.get(first.key, first.key)
     if event in EVENT_DESCRIPTIONS or event in _SHORTHANDS:
         what, value = _SHORTHANDS.get(event) or (event, _parse_event_value(line, event))
         of = read_targets(line) if line.skip("of") else ()
-        return Pattern(text=_pattern_text(line, begins), what=what, value=value, of=of)
+        return Pattern(text=_pattern_text(line, start), what=what, value=value, of=of)
     if first.key not in (MESSAGE, *_KINDS):
         raise invalid_word(first, "a message type or an event", (*MESSAGE_KINDS, MESSAGE, *EVENT_NAMES))
     sender = read_targets(line) if line.skip("from") else ()
@@ -143,7 +145,7 @@ def read_pattern(line: WordReader) -> Pattern:
     lost = line.skip("lost", "dropped")
     conditions = tuple(_conditions(line)) if line.skip("with") else ()
     return Pattern(
-        text=_pattern_text(line, begins),
+        text=_pattern_text(line, start),
         what=MESSAGE,
         kinds=(_KINDS[first.key],) if first.key in _KINDS else (),
         sender=sender,
@@ -160,8 +162,8 @@ def _pattern_of_node(line: WordReader, node: Word) -> Pattern:
     return replace(read_pattern(line), text=_pattern_text(line, node.column - 1), of=(node.key,))
 
 
-def _pattern_text(line: WordReader, begins: int) -> str:
-    return " ".join(line.text[begins:].split())
+def _pattern_text(line: WordReader, start: int) -> str:
+    return " ".join(line.text[start:].split())
 
 
 def _parse_event_value(line: WordReader, event: str) -> str:
@@ -192,17 +194,17 @@ def read_targets(line: WordReader) -> Targets:
 
 def _conditions(line: WordReader) -> list[Condition]:
     """Parse conditions such as `term > 1 and granted = yes`. Spaces around an operator are optional."""
-    found = []
+    conditions = []
     while True:
-        at = line.take("a field such as term")
-        pieces = [piece for piece in _OPERATOR.split(at.text) if piece]
+        word = line.take("a field such as term")
+        pieces = [piece for piece in _OPERATOR.split(word.text) if piece]
         while len(pieces) < 3:
             pieces += [piece for piece in _OPERATOR.split(line.take("a comparison such as '> 1'").text) if piece]
         field, operator, value, *more = pieces
         if field not in MESSAGE_FIELDS:
-            raise invalid_word(Word(field, at.column), "a message field", MESSAGE_FIELDS)
+            raise invalid_word(Word(field, word.column), "a message field", MESSAGE_FIELDS)
         if more or operator not in OPERATORS or not (value in _BOOLEANS or NUMBER.match(value)):
-            raise invalid_word(Word(" ".join(pieces), at.column), "a comparison such as 'term > 1'")
-        found.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
+            raise invalid_word(Word(" ".join(pieces), word.column), "a comparison such as 'term > 1'")
+        conditions.append(Condition(field, operator, _BOOLEANS[value] if value in _BOOLEANS else int(value)))
         if not line.skip("and"):
-            return found
+            return conditions

@@ -104,7 +104,9 @@ def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
         yield from _hits_of_lost(trace, pattern, after) if pattern.lost else _hits_of_received(trace, pattern, after)
     elif pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         yield from (
-            _hit_of_happening(one) for one in trace.events if one.step > after and _matches_happening(one, pattern)
+            _hit_of_external_event(record)
+            for record in trace.events
+            if record.step > after and _matches_external_event(record, pattern)
         )
     else:
         for turn in trace.since(after):
@@ -157,6 +159,7 @@ def _matches_message(trace: RunTrace, sent: SentMessage, pattern: Pattern) -> bo
 
 
 def meets_condition(sent: SentMessage, condition: Condition) -> bool:
+    """Check whether a message has the condition's field, and its value satisfies the comparison."""
     value = sent.fields.get(condition.field)
     return isinstance(value, int) and OPERATORS[condition.operator](value, condition.value)
 
@@ -203,8 +206,10 @@ def matches_event(turn: Turn, pattern: Pattern) -> bool:
 
 def _has_request(turn: Turn, kind: type[Get | Put | Cas], key: str) -> bool:
     """Check whether a turn handled a `kind` request for `key`. Workload keys have prefixes, so a suffix matches."""
-    wanted = [operation_of(request) for request in requests_of(turn)]
-    return any(isinstance(one, kind) and (not key or f"/{one.key}".endswith(f"/{key}")) for one in wanted)
+    operations = [operation_of(request) for request in requests_of(turn)]
+    return any(
+        isinstance(operation, kind) and (not key or f"/{operation.key}".endswith(f"/{key}")) for operation in operations
+    )
 
 
 def _hit_of_turn(trace: RunTrace, turn: Turn, *, before: bool) -> Hit:
@@ -216,8 +221,8 @@ def _hit_of_turn(trace: RunTrace, turn: Turn, *, before: bool) -> Hit:
 # ---- faults and processes --------------------------------------------------------------------------------------------
 
 
-def _matches_happening(happening: ExternalEvent, pattern: Pattern) -> bool:
-    event = happening.event
+def _matches_external_event(external_event: ExternalEvent, pattern: Pattern) -> bool:
+    event = external_event.event
     if isinstance(event, ProcessChanged):
         return event.state == _PROCESS_STATE_OF_EVENT.get(pattern.what) and (not pattern.of or event.node in pattern.of)
     if pattern.what != "fault" or not isinstance(event, FaultBegan):
@@ -225,5 +230,5 @@ def _matches_happening(happening: ExternalEvent, pattern: Pattern) -> bool:
     return event.kind in _PARTITION_KINDS if pattern.value == PARTITION else pattern.value in ("", str(event.id))
 
 
-def _hit_of_happening(happening: ExternalEvent) -> Hit:
-    return Hit(happening.step, happening.step, describe_happening(happening))
+def _hit_of_external_event(external_event: ExternalEvent) -> Hit:
+    return Hit(external_event.step, external_event.step, describe_happening(external_event))

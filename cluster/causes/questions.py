@@ -27,8 +27,8 @@ def why_newest(trace: RunTrace, pattern: Pattern, nodes: Sequence[NodeId], step:
     """Explain the newest match of `pattern` up to `step`. Return nothing if the trace has none."""
     if pattern.what == "commit" and pattern.value:
         # Default to the leader, which decides what is committed.
-        asked = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
-        answer = [claim for node in asked for claim in why_committed(trace, node, int(pattern.value), step)]
+        targets = resolve_targets(trace, pattern.of or ("leader",), nodes, step)
+        answer = [claim for node in targets for claim in why_committed(trace, node, int(pattern.value), step)]
         if answer or pattern.of:
             return list(dict.fromkeys(answer))
     concerned = resolve_targets(trace, pattern.of, nodes, step) if pattern.of else list(nodes)
@@ -54,9 +54,9 @@ def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]
         return why_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
-        return [claim_of_happening(happening) for happening in trace.events_at(newest.step)]
+        return [claim_of_happening(external_event) for external_event in trace.events_at(newest.step)]
     if pattern.what == BECOMES:  # also explain why the node has not changed since
-        return [*why_turn(trace, turn), *_not_heard_by_leader(trace, turn.node, step)]
+        return [*why_turn(trace, turn), *_silent_peers_of_leader(trace, turn.node, step)]
     return why_turn(trace, turn)
 
 
@@ -67,12 +67,16 @@ def why_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [claim_of_happening(one) for one in trace.events_at(step)]
+    events = [claim_of_happening(record) for record in trace.events_at(step)]
     for turn in trace.at(step):
         events += [claim_of_turn(trace, turn), *sent_claims(turn)]
     return [
         *events,
-        *(message_outcome(trace, one.number) for one in trace.losses if one.step == step and trace.message(one.number)),
+        *(
+            message_outcome(trace, record.number)
+            for record in trace.losses
+            if record.step == step and trace.message(record.number)
+        ),
     ]
 
 
@@ -83,29 +87,31 @@ def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
 
 def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
     token = turn.writes[-1]
-    stops = (one for one in trace.events if one.step >= turn.step and isinstance(one.event, ProcessChanged))
-    crashed = next((one.step for one in stops if _is_crash_after(trace, one, turn)), None)
+    stops = (record for record in trace.events if record.step >= turn.step and isinstance(record.event, ProcessChanged))
+    crashed = next((record.step for record in stops if _is_crash_after(trace, record, turn)), None)
     later = trace.turns_of(turn.node, trace.steps if crashed is None else crashed)[trace.position(turn) + 1 :]
     # Writes complete in order, and one completion covers all earlier tokens of the same process.
-    synced = next((one.step for one in later if isinstance(one.input, Persisted) and one.input.token >= token), None)
+    synced = next(
+        (record.step for record in later if isinstance(record.input, Persisted) and record.input.token >= token), None
+    )
     gap = trace.gap(turn.node, turn.step, synced or crashed or trace.steps)
     if gap is not None:
         return gap_claim(gap, trace.steps)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)
 
 
-def _is_crash_after(trace: RunTrace, happening: ExternalEvent, turn: Turn) -> bool:
-    event = happening.event
+def _is_crash_after(trace: RunTrace, external_event: ExternalEvent, turn: Turn) -> bool:
+    event = external_event.event
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
-    return happening.step > turn.step or trace.process(turn.node, turn.step) == "down"
+    return external_event.step > turn.step or trace.process(turn.node, turn.step) == "down"
 
 
 def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
-    """Describe the state of these nodes, and the peers that the leaders among them have not heard from."""
+    """Describe the state of these nodes and, for each leader among them, its unresponsive peers."""
     answer: list[Claim] = [node_status(trace, node, step) for node in nodes]
     for node in nodes:
-        answer += _not_heard_by_leader(trace, node, step)
+        answer += _silent_peers_of_leader(trace, node, step)
     for node in nodes:
         process = _last_process_change(trace, node, step)
         if process is not None and trace.process(node, step) != "up":
@@ -113,7 +119,8 @@ def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[
     return shorten_chain(answer)
 
 
-def _not_heard_by_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+def _silent_peers_of_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim]:
+    """If `node` is a leader at `step`, list the peers from which it has received nothing for a long time."""
     turns = trace.turns_of(node, step)
     if not turns or trace.value(node, "role", step) != "leader" or trace.gap_at(node, step) is not None:
         return []
@@ -121,8 +128,10 @@ def _not_heard_by_leader(trace: RunTrace, node: NodeId, step: int) -> list[Claim
 
 
 def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEvent | None:
-    earlier = (one for one in reversed(trace.events) if one.step <= step)
-    return next((one for one in earlier if isinstance(one.event, ProcessChanged) and one.event.node == node), None)
+    earlier = (record for record in reversed(trace.events) if record.step <= step)
+    return next(
+        (record for record in earlier if isinstance(record.event, ProcessChanged) and record.event.node == node), None
+    )
 
 
 def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
@@ -130,6 +139,6 @@ def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[Nod
     leading = [
         (trace.number(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
     ]
-    leader = max(leading, key=lambda one: one[0])[1] if leading else ""
+    leader = max(leading, key=lambda record: record[0])[1] if leading else ""
     names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}
     return [node for target in targets for node in names.get(target, [target]) if node]

@@ -43,25 +43,25 @@ def describe_recorded_log(trace: RunTrace, node: NodeId, step: int) -> list[str]
     return lines or [f"no entries after index {last}"]
 
 
-def format_entry_line(index: int, term: int, commit: int, durable: int, said: str) -> str:
-    """Format one log entry with its description `said`. Term 0 means unknown."""
+def format_entry_line(index: int, term: int, commit: int, durable: int, description: str) -> str:
+    """Format one log entry with its description `description`. Term 0 means unknown."""
     if index <= commit:
         state = "committed"
     elif index <= durable:
         state = "on disk"
     else:
         state = "in memory"
-    return f"{index:>6}  term {term or '?'}  {state:<9}  {said}"
+    return f"{index:>6}  term {term or '?'}  {state:<9}  {description}"
 
 
 def _carried(turn: Turn) -> dict[int, Entry]:
     """Return the entries in the messages that a turn received or sent, by index. Received ones take precedence."""
-    taken = [turn.input.message] if isinstance(turn.input, FromPeer) else []
+    received = [turn.input.message] if isinstance(turn.input, FromPeer) else []
     appends = [
-        message for message in (*taken, *(sent.message for sent in turn.sent)) if isinstance(message, AppendEntries)
+        message for message in (*received, *(sent.message for sent in turn.sent)) if isinstance(message, AppendEntries)
     ]
     return {
-        append.prev_index + place: entry
+        append.prev_index + offset: entry
         for append in reversed(appends)
-        for place, entry in enumerate(append.entries, 1)
+        for offset, entry in enumerate(append.entries, 1)
     }

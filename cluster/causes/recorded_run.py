@@ -48,9 +48,9 @@ class RecordedRun:
         self._steps_max = steps_max
         self._missed = 0
         self.nodes: tuple[NodeId, ...] = opened.nodes
-        self.mistakes = opened.mistakes
-        self.over = over
-        self._begins = 0  # the trace has been discarded up to this step
+        self.mistakes = opened.mistakes  # the names of the injected bugs
+        self.over = over  # whether the run has ended
+        self._trimmed_to_step = 0  # the trace has been discarded up to this step
         self._merger = TraceMerger(lambda record: self.trace.add(record), opened.at_us)
         self.violation: RecordedViolation | None = None
 
@@ -74,11 +74,12 @@ class RecordedRun:
         self._merger.add_event(event)
 
     def settle(self, until_us: Micros) -> None:
+        """Add the queued reports up to machine time `until_us` to the trace, and trim the trace if it is full."""
         self._merger.settle(until_us)
-        if not self.over and self.steps_available - self._begins > self._steps_max:
-            self._begins = self.steps_available - self._steps_max // 2
-            self.trace = self.trace.trimmed_to(self._begins, self.nodes)
-            self._merger.forget(self._begins)
+        if not self.over and self.steps_available - self._trimmed_to_step > self._steps_max:
+            self._trimmed_to_step = self.steps_available - self._steps_max // 2
+            self.trace = self.trace.trimmed_to(self._trimmed_to_step, self.nodes)
+            self._merger.forget(self._trimmed_to_step)
 
     def find_in_flight(self, sender: NodeId, receiver: NodeId, message: WireMessage) -> SentMessage | None:
         """Return the oldest in-flight message with this content, or None if its sending was not traced."""

@@ -145,7 +145,7 @@ def input_text(node: NodeId, input: claims.Input) -> str:
 
 
 def membership_change_text(role: claims.RoleChange | None) -> str:
-    """Return what happened to a node's vote, or "" if nothing did."""
+    """Describe a change of membership (voter, learner or removed), or return "" if there was none."""
     if role is None:
         return ""
     if role.after == "observer":
@@ -302,10 +302,10 @@ def _entry(index: int, term: int) -> str:
     return f"entry {index} (term {term})" if term else f"entry {index}"
 
 
-def _voter_set(each: claims.VoterSet) -> str:
-    names = f" ({', '.join(each.synced)})" if each.synced else ""
-    unknown = f", unknown for {', '.join(each.unknown)}" if each.unknown else ""
-    return f"{len(each.synced)} of {_count(len(each.voters), 'voter')}{names}{unknown}, quorum {each.needed}"
+def _voter_set(voters: claims.VoterSet) -> str:
+    names = f" ({', '.join(voters.synced)})" if voters.synced else ""
+    unknown = f", unknown for {', '.join(voters.unknown)}" if voters.unknown else ""
+    return f"{len(voters.synced)} of {_count(len(voters.voters), 'voter')}{names}{unknown}, quorum {voters.needed}"
 
 
 def _quorum(quorum: claims.Quorum | None) -> str:

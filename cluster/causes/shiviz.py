@@ -56,19 +56,19 @@ def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeI
 
 def _is_shown(turn: Turn) -> bool:
     """Check whether the node received or sent a Raft message, or changed its role."""
-    took = bool(turn.sender) and turn.took != GOSSIP
-    return took or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
+    received = bool(turn.sender) and turn.took != GOSSIP
+    return received or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
 
 
 def _text(trace: RunTrace, turn: Turn) -> str:
     delivery = trace.message(turn.trigger)
-    alike: dict[tuple[str, str], list[SentMessage]] = {}
+    lost_by_cause: dict[tuple[str, str], list[SentMessage]] = {}
     for message in turn.sent:
         if message.kind != GOSSIP and (end := trace.message(message.number)) is not None and end.lost is not None:
-            alike.setdefault((message.kind, describe_loss(end.lost)), []).append(message)
+            lost_by_cause.setdefault((message.kind, describe_loss(end.lost)), []).append(message)
     text = describe_turn(turn, None if delivery is None else delivery.sent)
-    for (kind, why), sent in alike.items():
-        receivers = ", ".join([one.receiver for one in sent])
-        ids = ", ".join([f"m{one.number}" for one in sent])
+    for (kind, why), sent in lost_by_cause.items():
+        receivers = ", ".join([lost.receiver for lost in sent])
+        ids = ", ".join([f"m{lost.number}" for lost in sent])
         text += f"; {kind} to {receivers} lost ({ids}): {why}"
     return f"{turn.step} {turn.at_us / SECOND:.6f} {text}"

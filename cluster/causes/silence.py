@@ -25,7 +25,13 @@ _SILENCE_MIN_US: Final[Micros] = 100 * MS
 
 
 class Undelivered(msgspec.Struct, frozen=True):
-    """Messages that had not arrived by some step: `lost` (with each group's first step), `pending`, or in `gaps`."""
+    """Messages that had not arrived by some step.
+
+    Attributes:
+        lost: The lost messages grouped by cause, each group with the step of its first loss.
+        pending: The ids of the messages that were still in flight.
+        gaps: The gaps in the trace that hide what happened to the other messages.
+    """
 
     lost: list[tuple[int, Losses]]
     pending: tuple[int, ...]
@@ -92,25 +98,32 @@ def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> It
     faults: set[int] = set()
     late = False
     for peer in sorted_by_number(peers):
-        heard = next((turn for turn in turns if turn.sender == peer and turn.took != GOSSIP), None)
-        if heard is None:
+        last_received = next((turn for turn in turns if turn.sender == peer and turn.took != GOSSIP), None)
+        if last_received is None:
             yield from gap_claims(trace, (leader,), since, until.step)
             continue
-        if until.at_us - heard.at_us < _SILENCE_MIN_US:
+        if until.at_us - last_received.at_us < _SILENCE_MIN_US:
             continue
         deliveries = [
-            *_raft_messages_between(trace, leader, peer, heard.step, until.step),
-            *_raft_messages_between(trace, peer, leader, heard.step, until.step),
+            *_raft_messages_between(trace, leader, peer, last_received.step, until.step),
+            *_raft_messages_between(trace, peer, leader, last_received.step, until.step),
         ]
         missing = classify_undelivered(trace, deliveries, until.step)
-        message = heard.trigger if trace.message(heard.trigger) is not None else 0
+        message = last_received.trigger if trace.message(last_received.trigger) is not None else 0
         lost = tuple([losses for _, losses in missing.lost])
         yield claims.PeerSilent(
-            heard.step, leader, peer, message, until.step, until.at_us - heard.at_us, lost, missing.pending
+            last_received.step,
+            leader,
+            peer,
+            message,
+            until.step,
+            until.at_us - last_received.at_us,
+            lost,
+            missing.pending,
         )
-        yield from gap_claims(trace, (peer,), heard.step, until.step)
+        yield from gap_claims(trace, (peer,), last_received.step, until.step)
         silent.append(peer)
-        first = min(first, heard.step)
+        first = min(first, last_received.step)
         faults |= missing.faults
         late |= bool(missing.pending)
     yield from active_faults(trace, silent, first, until.step, faults, late=late)
@@ -118,11 +131,11 @@ def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> It
 
 def why_nobody_voted(trace: RunTrace, node: NodeId, since: int, until: int) -> Iterator[Claim]:
     """List the Raft messages from or to a candidate that were lost between two steps."""
-    lost = (trace.message(one.number) for one in trace.losses if since <= one.step <= until)
+    lost = (trace.message(record.number) for record in trace.losses if since <= record.step <= until)
     deliveries = [
-        one
-        for one in lost
-        if one is not None and one.sent.kind != GOSSIP and node in (one.sent.sender, one.sent.receiver)
+        record
+        for record in lost
+        if record is not None and record.sent.kind != GOSSIP and node in (record.sent.sender, record.sent.receiver)
     ]
     missing = classify_undelivered(trace, deliveries, until)
     for step, losses in missing.lost:
@@ -138,25 +151,29 @@ def active_faults(
 
     With `late`, faults that delay messages count too.
     """
-    ended = {one.event.id: one.step for one in trace.events if isinstance(one.event, FaultEnded) and one.step < until}
+    ended = {
+        record.event.id: record.step
+        for record in trace.events
+        if isinstance(record.event, FaultEnded) and record.step < until
+    }
     kinds = (*_MACHINE_FAULTS, *(_DELAYING_FAULTS if late else ()))
-    for one in reversed(trace.events):
-        event = one.event
-        if one.step > until:
+    for record in reversed(trace.events):
+        event = record.event
+        if record.step > until:
             continue
         if isinstance(event, FaultBegan):
             active = (
                 event.kind in kinds and ended.get(event.id, until) >= since and not set(nodes).isdisjoint(event.targets)
             )
             if active or event.id in faults:
-                yield claims.FaultStarted(one.step, event.id, event.text, ended.get(event.id))
-        elif isinstance(event, ProcessChanged) and event.node in nodes and event.state != "up" and one.step >= since:
-            yield claim_of_happening(one)
+                yield claims.FaultStarted(record.step, event.id, event.text, ended.get(event.id))
+        elif isinstance(event, ProcessChanged) and event.node in nodes and event.state != "up" and record.step >= since:
+            yield claim_of_happening(record)
 
 
 def _raft_messages_between(
     trace: RunTrace, sender: NodeId, receiver: NodeId, since: int, until: int
 ) -> list[TracedMessage]:
     sent = [sent for turn in trace.turns_of(sender, until) if turn.step >= since for sent in turn.sent]
-    wanted = [one.number for one in sent if one.receiver == receiver and one.kind != GOSSIP]
-    return [delivery for number in wanted if (delivery := trace.message(number)) is not None]
+    message_ids = [outgoing.number for outgoing in sent if outgoing.receiver == receiver and outgoing.kind != GOSSIP]
+    return [delivery for number in message_ids if (delivery := trace.message(number)) is not None]

@@ -35,7 +35,7 @@ _step = attrgetter("step")
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message with the turn that received it, or its loss. With neither, it is in flight or queued."""
+    """A message with the turn that received it (`taken`), or its loss. With neither, it is in flight or queued."""
 
     sent: SentMessage
     taken: Turn | None
@@ -43,7 +43,12 @@ class TracedMessage(msgspec.Struct, frozen=True, gc=False):
 
 
 class Gap(msgspec.Struct, frozen=True, gc=False):
-    """A period missing from a node's trace. Its state is known up to step `after`, and from `until` (None: never)."""
+    """A period that is missing from a node's trace.
+
+    Attributes:
+        after: The last step before the gap at which the node's state is known.
+        until: The step from which the state is known again, or None if the gap has not ended.
+    """
 
     node: NodeId
     cause: GapCause
@@ -138,9 +143,9 @@ class RunTrace:
 
     def trimmed_to(self, step: int, nodes: Sequence[NodeId]) -> RunTrace:
         """Return a new trace that begins with each node's state at `step` and contains all later records."""
-        later = RunTrace()
+        trimmed = RunTrace()
         for node in nodes:
-            later._processes[node] = [(step, self.process(node, step))]
+            trimmed._processes[node] = [(step, self.process(node, step))]
             values = [self.value(node, field, step) for field in FIELDS]
             changed = tuple(
                 [FieldChange(*each) for each in zip(FIELDS, NEW_NODE, values, strict=True) if each[1] != each[2]]
@@ -148,19 +153,21 @@ class RunTrace:
             last = self.turns_of(node, step)
             if last:
                 reports = self._configuration_report(node, step)
-                later.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
+                trimmed.add(Turn(step, last[-1].at_us, node, RECORD, 0, Tick(), changed, (), (), reports))
             if last and (gap := self.gap_at(node, step)) is not None:
-                later._gaps[node].append(Gap(node, gap.cause, step - 1, None))
-        records: list[Turn | TraceInterrupted] = [one for one in self._interruptions if one.step > step]
+                trimmed._gaps[node].append(Gap(node, gap.cause, step - 1, None))
+        records: list[Turn | TraceInterrupted] = [
+            interruption for interruption in self._interruptions if interruption.step > step
+        ]
         for record in sorted([*records, *self.since(step)], key=_step):
-            later.add(record)
-        for happening in self.events:
-            if happening.step > step:
-                later.add(happening)
+            trimmed.add(record)
+        for external_event in self.events:
+            if external_event.step > step:
+                trimmed.add(external_event)
         for lost in self.losses:
-            if lost.step > step and later.message(lost.number) is not None:
-                later.add(lost)
-        return later
+            if lost.step > step and trimmed.message(lost.number) is not None:
+                trimmed.add(lost)
+        return trimmed
 
     def _configuration_report(self, node: NodeId, step: int) -> tuple[MembershipChanged, ...]:
         """Return the last configuration that `node` reported, if it leads after `step` and no gap hides a newer one."""
@@ -186,8 +193,8 @@ class RunTrace:
 
     def events_at(self, step: int) -> Sequence[ExternalEvent]:
         """Return the faults, process changes and violations of one step."""
-        done = self.events
-        return done[bisect_left(done, step, key=_step) : bisect_right(done, step, key=_step)]
+        events = self.events
+        return events[bisect_left(events, step, key=_step) : bisect_right(events, step, key=_step)]
 
     def turns_of(self, node: NodeId, until: int) -> Sequence[Turn]:
         """Return the turns of one node up to and including step `until`."""
@@ -202,8 +209,8 @@ class RunTrace:
     def process(self, node: NodeId, until: int) -> str:
         """Return a process's state after step `until`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
-        place = bisect_right(states, until, key=itemgetter(0))
-        return states[place - 1][1] if place else "starting"
+        position = bisect_right(states, until, key=itemgetter(0))
+        return states[position - 1][1] if position else "starting"
 
     def position(self, turn: Turn) -> int:
         """Return a turn's index among those of its node. A node that resumes handles several in one step."""
@@ -291,7 +298,11 @@ class RunTrace:
     def _recorded_change_before(self, turn: Turn, field: str) -> Turn | None:
         position = self.position(turn)
         return next(
-            (one for one in reversed(self.changes_of(turn.node, field, turn.step)) if self.position(one) < position),
+            (
+                change
+                for change in reversed(self.changes_of(turn.node, field, turn.step))
+                if self.position(change) < position
+            ),
             None,
         )
 

@@ -32,22 +32,22 @@ class CitedObservation(Protocol):
 
 def list_violations(trace: RunTrace) -> list[tuple[int, LightChanged]]:
     """List the violations, each with the step at which a checker reported it."""
-    return [(one.step, one.event) for one in trace.events if isinstance(one.event, LightChanged)]
+    return [(record.step, record.event) for record in trace.events if isinstance(record.event, LightChanged)]
 
 
 def explain_violation(
-    trace: RunTrace, law: LightChanged, step: int, nodes: Sequence[NodeId], mistakes: Sequence[str]
+    trace: RunTrace, violation: LightChanged, step: int, nodes: Sequence[NodeId], injected_bugs: Sequence[str]
 ) -> list[Claim]:
     """Explain a violation that has no witness records, from the nodes, key and values that it names."""
-    detail = law.detail or ViolationDetail()
+    detail = violation.detail or ViolationDetail()
     named = [node for node in nodes if node in detail.nodes]
     leader = [node for node in resolve_targets(trace, ("leader",), nodes, step) if node not in named]
     return [
-        claims.InvariantViolated(step, law.light, law.evidence),
+        claims.InvariantViolated(step, violation.light, violation.evidence),
         *_requests(trace, detail, step),
         *(node_status(trace, node, step) for node in leader if named),
         *shorten_chain([*describe_nodes(trace, named or nodes, step), *_elections_won(trace, named, step)]),
-        *(claims.BugInjected(0, name) for name in mistakes if name in INJECTED_BUGS),
+        *(claims.BugInjected(0, name) for name in injected_bugs if name in INJECTED_BUGS),
     ]
 
 

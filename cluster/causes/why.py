@@ -54,6 +54,7 @@ def direct_cause(trace: RunTrace, turn: Turn) -> Claim | None:
 
 
 def _causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
+    """Yield the claim for `turn`, then follow its causes backwards in time."""
     current: Turn | Gap | None = turn
     while isinstance(current, Turn):
         yield claim_of_turn(trace, current)
@@ -133,11 +134,13 @@ def _is_response(sent: SentMessage, trace: RunTrace, turn: Turn) -> bool:
     delivery = trace.message(turn.trigger)
     request = None if delivery is None else delivery.sent.message
     match sent.message, request:
-        case RequestVoteResponse(pre=pre, term=term, granted=granted), RequestVote() as asked:
-            return pre == asked.pre and (term == asked.term or not granted)
-        case AppendEntriesResponse(term=term, seq=seq, match_index=index, accepted=accepted), AppendEntries() as asked:
-            same_round = seq == asked.seq and (term == asked.term or not accepted)
-            return same_round and index in (asked.prev_index, asked.prev_index + len(asked.entries))
+        case RequestVoteResponse(pre=pre, term=term, granted=granted), RequestVote() as original:
+            return pre == original.pre and (term == original.term or not granted)
+        case AppendEntriesResponse(
+            term=term, seq=seq, match_index=index, accepted=accepted
+        ), AppendEntries() as original:
+            same_round = seq == original.seq and (term == original.term or not accepted)
+            return same_round and index in (original.prev_index, original.prev_index + len(original.entries))
     return False
 
 
@@ -151,18 +154,18 @@ def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre:
     votes: list[Claim] = []
     counted: dict[NodeId, int] = {}  # voter -> the message that carried its vote
     for turn in trace.turns_between(began, won):
-        heard = next((report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == pre), None)
-        if heard is None:
+        vote = next((report for report in turn.reports if isinstance(report, VoteHeard) and report.pre == pre), None)
+        if vote is None:
             continue
-        if not heard.granted:
-            if heard.term >= trace.number(turn.node, "term", began.step):  # rejections from older terms are ignored
-                counted.pop(heard.voter, None)
+        if not vote.granted:
+            if vote.term >= trace.number(turn.node, "term", began.step):  # rejections from older terms are ignored
+                counted.pop(vote.voter, None)
             continue
         delivery = trace.message(turn.trigger)
         received = input_of(turn, None if delivery is None else delivery.sent)
         assert isinstance(received, claims.MessageInput), "a vote arrives in a message"
-        votes.append(claims.VoteReceived(turn.step, received.message, counted.get(heard.voter)))
-        counted.setdefault(heard.voter, received.message.id)
+        votes.append(claims.VoteReceived(turn.step, received.message, counted.get(vote.voter)))
+        counted.setdefault(vote.voter, received.message.id)
     return votes[::-1]
 
 
@@ -232,8 +235,8 @@ def why_step(trace: RunTrace, step: int) -> list[Claim]:
     turns = sorted(trace.at(step), key=_significance)
     if turns:
         return why_turn(trace, turns[-1])
-    events = [claim_of_happening(happening) for happening in trace.events_at(step)]
-    lost = [one for one in trace.losses if one.step == step]
+    events = [claim_of_happening(external_event) for external_event in trace.events_at(step)]
+    lost = [loss for loss in trace.losses if loss.step == step]
     return events or (why_message(trace, lost[0].number) if lost else [])
 
 

@@ -30,12 +30,12 @@ _FRAME_EVENTS_MAX = 256
 
 
 class Journal:
-    """Writes a recording. Call `flush` a few times per second. `complain` is called once if recording stops early."""
+    """Writes a recording. Call `flush` a few times per second. `warn` is called once if recording stops early."""
 
-    def __init__(self, path: str, complain: Callable[[str], None], bytes_max: int = JOURNAL_BYTES_MAX) -> None:
+    def __init__(self, path: str, warn: Callable[[str], None], bytes_max: int = JOURNAL_BYTES_MAX) -> None:
         """Create the file. Raise `UsageError` if it is in use or not empty, `EnvironmentFailed` on an OS error."""
         self._path = path
-        self._warn = complain
+        self._warn = warn
         self._bytes_max = bytes_max
         self._unwritten_events: list[Event] = []
         self._unwritten_lines: list[HistoryLine] = []
@@ -106,9 +106,9 @@ class Journal:
 class HistoryFile:
     """Client histories, one JSON object per line, for checkers that read files."""
 
-    def __init__(self, path: str, complain: Callable[[str], None], bytes_max: int = HISTORY_BYTES_MAX) -> None:
+    def __init__(self, path: str, warn: Callable[[str], None], bytes_max: int = HISTORY_BYTES_MAX) -> None:
         self._path = path
-        self._warn = complain
+        self._warn = warn
         self._bytes_left = bytes_max
         self._file: BinaryIO | None = _create(path)
         self._encoder = msgspec.json.Encoder()

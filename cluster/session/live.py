@@ -49,11 +49,11 @@ from cluster.telemetry.control import (
 from cluster.telemetry.events import Event, LabClosed
 from cluster.telemetry.view import ClusterView
 
-_OPEN_WITHIN_S = 15.0
+_STARTUP_TIMEOUT_S = 15.0
 _WELCOME_WITHIN_S = 5.0
 _END_WITHIN_S = 6.0
 # A killed process closes its descriptors one by one, so its lock can briefly outlive its socket.
-_DEATH_WITHIN_S = 0.5
+_EXIT_TIMEOUT_S = 0.5
 _BATCHES_MAX = 64
 # The supervisor disconnects a client that sends thousands of commands at once, so a script's bursts are rate-limited.
 _COMMANDS_PER_INTERVAL = 200
@@ -86,8 +86,8 @@ class LiveSession:
         body = msgspec.msgpack.encode(spec)
         process = launch.start("cluster.supervisor", len(body).to_bytes(HEADER_BYTES, "big") + body)
         try:
-            opened = _decode_startup_answer(
-                await launch.read_response(process, "the supervisor did not start the lab", _OPEN_WITHIN_S)
+            opened = _decode_startup_response(
+                await launch.read_response(process, "the supervisor did not start the lab", _STARTUP_TIMEOUT_S)
             )
             return await cls._connect(Path(opened.run_dir), name, observer=False, process=process, keep=spec.keep)
         except BaseException:
@@ -164,9 +164,9 @@ class LiveSession:
         if self._commands_in_interval > _COMMANDS_PER_INTERVAL:
             await asyncio.sleep(_RATE_INTERVAL_S)
 
-    def subscribe_to_trace(self, hear: Callable[[TraceBatch | BreakpointReached], None]) -> None:
+    def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
-        self._line.hear_turns = hear
+        self._line.on_trace = on_trace
         self._line.send(CONTROL, SubscribeTrace())
 
     def set_breakpoints(self, texts: tuple[str, ...]) -> None:
@@ -181,14 +181,14 @@ class LiveSession:
         """Pause the event stream, but stay attached."""
         self._line.send(CONTROL, PauseEvents(True))
 
-    def resume_events(self, seen: Callable[[ClusterView], None]) -> None:
-        """Resume the event stream. `seen(view)` receives the current state, from which `events` continues."""
-        self._line.seen = seen
+    def resume_events(self, on_view: Callable[[ClusterView], None]) -> None:
+        """Resume the event stream. `on_view(view)` receives the current state, from which `events` continues."""
+        self._line.on_view = on_view
         self._line.send(CONTROL, PauseEvents(False))
 
-    def peek(self, hear: Callable[[tuple[Event, ...]], None]) -> None:
-        """Pass each batch to `hear` on arrival, until `events` is first read. `events` still yields those batches."""
-        self._line.peek = hear
+    def peek(self, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
+        """Pass each batch to `on_batch` on arrival, until `events` is first read. `events` still yields them all."""
+        self._line.peek = on_batch
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
         """Yield event batches until the lab stops or this session closes. Raise `LostSupervisor` on a disconnect."""
@@ -200,15 +200,18 @@ class LiveSession:
             yield batch
         if self._line.received_lab_closed or self._closing:
             return
-        if await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _DEATH_WITHIN_S):
+        if await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _EXIT_TIMEOUT_S):
             raise LostSupervisor("disconnected by the supervisor: this client fell too far behind in reading events")
-        gone = f"the supervisor terminated{await asyncio.to_thread(self._supervisor_exit_text)}"
+        reason = f"the supervisor terminated{await asyncio.to_thread(self._supervisor_exit_text)}"
         _remove_stale_run_dirs(self.run_dir)
-        yield (LabClosed(now_us(), clean=False, why=gone),)
-        raise LostSupervisor(f"{gone}: the lab's processes were stopped and its run directory was removed")
+        yield (LabClosed(now_us(), clean=False, why=reason),)
+        raise LostSupervisor(f"{reason}: the lab's processes were stopped and its run directory was removed")
 
     async def close(self, *, end: bool = False) -> None:
-        """Detach, and wait for any shutdown. A lab stops with its last operator unless it is kept; `end` forces it."""
+        """Detach, and wait for the lab to shut down if it does.
+
+        A lab stops when its last operator detaches, unless it was started with `--keep`. `end` stops it in any case.
+        """
         if self._closing:
             return
         self._closing = True
@@ -231,12 +234,16 @@ class LiveSession:
         if self._process is None:
             return ""
         try:
-            status = self._process.wait(_DEATH_WITHIN_S)
+            status = self._process.wait(_EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             return ""
         return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).how})"
 
     async def _end_process(self, process: subprocess.Popen[bytes], *, stays: bool, answers: bool) -> None:
+        """Wait for the supervisor to exit, and kill it on timeout.
+
+        With `stays`, leave it running. If it no longer responds (`answers` is false), do not wait before killing it.
+        """
         launch.close_pipes(process)
         if stays and process.poll() is None:
             process.returncode = 0  # the supervisor is meant to outlive this process, so do not wait for it
@@ -257,9 +264,9 @@ class _Connection(FramedConnection[ControlMessage]):
         self.welcome: Welcome | None = None
         self.welcomed = asyncio.Event()
         self.received_lab_closed = False
-        self.seen: Callable[[ClusterView], None] | None = None
+        self.on_view: Callable[[ClusterView], None] | None = None
         self.peek: Callable[[tuple[Event, ...]], None] | None = None
-        self.hear_turns: Callable[[TraceBatch | BreakpointReached], None] = lambda turns: None
+        self.on_trace: Callable[[TraceBatch | BreakpointReached], None] = lambda turns: None
         self._batches: deque[tuple[Event, ...]] = deque()
         self._batch_arrived = asyncio.Event()
         self._lost = asyncio.Event()
@@ -304,11 +311,11 @@ class _Connection(FramedConnection[ControlMessage]):
             case Welcome():
                 self.welcome = message
                 self.welcomed.set()
-                if self.seen is not None:
+                if self.on_view is not None:
                     self._batches.clear()  # the new view already includes them
-                    self.seen(message.view)
+                    self.on_view(message.view)
             case TraceBatch() | BreakpointReached():
-                self.hear_turns(message)
+                self.on_trace(message)
             case EventBatch(events=events):
                 self.received_lab_closed |= isinstance(events[-1], LabClosed) if events else False
                 self._batches.append(events)
@@ -331,7 +338,7 @@ class _Connection(FramedConnection[ControlMessage]):
 # ---- supervisor startup and exit ----------------------------------------------------------------------------------
 
 
-def _decode_startup_answer(body: bytes) -> Opened:
+def _decode_startup_response(body: bytes) -> Opened:
     """Decode the supervisor's startup response. Raise `UsageError` or `EnvironmentFailed` if it reports a failure."""
     match STARTUP_ANSWER.decode_body(body):
         case Opened() as opened:

@@ -32,10 +32,10 @@ from cluster.telemetry.roster import leader_of
 END_OF_TIME_US: Final = 1 << 62
 _READY_WITHIN_S: Final = 20.0
 _FREEZE_WITHIN_S: Final = 2.0
-_ANSWER_WITHIN_S: Final = 10.0
-_COUNT_WITHIN_S: Final = 15.0
+_COMMAND_TIMEOUT_S: Final = 10.0
+_ACKED_CHECK_TIMEOUT_S: Final = 15.0
 # On a busy machine, one node's reports can arrive this much later than another's.
-_LATE_US: Final[Micros] = 200 * MS
+_REPORT_LAG_US: Final[Micros] = 200 * MS
 # Commands that complete only while the cluster runs.
 _NEEDS_RUNNING_CLUSTER = (model.Put, model.Get, model.Transfer, model.Rumour, *model.GroupCommand.__args__)
 _FREEZE_COMMANDS = (model.Freeze, model.Thaw, model.RunTo)
@@ -58,14 +58,14 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._session = session
         self._for_us = for_us
         self._breakpoints: tuple[Pattern, ...] = ()
-        self._caught: list[BreakpointReached] = []
+        self._breakpoint_hits: list[BreakpointReached] = []
         self._held: dict[int, Hit] = {}  # the messages at which nodes have stopped, by id, in order of arrival
         self._drop_at: set[NodeId] = set()  # the nodes that drop their held message when the lab resumes
         self._stopped: set[NodeId] = set()  # the nodes that the kernel reports as stopped
         self._freeze_changes = 0  # the number of freezes and resumes so far
-        self._done: dict[int, CommandDone] = {}
+        self._results: dict[int, CommandDone] = {}
         self._changed = asyncio.Event()
-        self.lost = ""
+        self.lost = ""  # why the connection to the lab ended, or ""
         session.subscribe_to_trace(self._on_trace_report)
         self._over = False
         self._is_running = self._is_halt_requested = False
@@ -88,7 +88,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             async for batch in self._session.events():
                 for event in batch:
                     self._hear(event)
-                self.run.settle(now_us() - _LATE_US)
+                self.run.settle(now_us() - _REPORT_LAG_US)
                 self._changed.set()
         except LostSupervisor as error:
             self.lost = str(error)
@@ -104,7 +104,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             case FreezeChanged():
                 self._freeze_changes += 1
             case CommandDone(seat=self._session.name, request=request):
-                self._done[request] = event
+                self._results[request] = event
             case LabClosed(why=why):
                 self.lost = self.lost or f"the lab stopped: {why}"
 
@@ -112,13 +112,13 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         if isinstance(report, TraceBatch):
             self.run.add_reports(report.node, report.body, report.missed)
         else:
-            self._caught.append(report)
+            self._breakpoint_hits.append(report)
 
-    async def _wait_until(self, holds: Callable[[], object], within_s: float) -> bool:
+    async def _wait_until(self, condition: Callable[[], object], within_s: float) -> bool:
         """Wait for a condition. Return False on timeout. Raise `EnvironmentFailed` if the lab stops."""
         try:
             async with asyncio.timeout(within_s):
-                while not holds():
+                while not condition():
                     if self.lost or self._over:
                         raise EnvironmentFailed(self.lost or "the lab has stopped")
                     self._changed.clear()
@@ -130,10 +130,11 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     # ---- freezing and resuming ----------------------------------------------------------------------------------
 
     async def _command(self, text: str) -> CommandDone:
+        """Submit a lab command and wait for its result. Raise `UsageError` on timeout."""
         request = await self._session.submit(text)
-        if not await self._wait_until(lambda: request in self._done, _ANSWER_WITHIN_S):
-            raise UsageError(f"the lab did not respond to {text!r} within {_ANSWER_WITHIN_S:g} s")
-        return self._done.pop(request)
+        if not await self._wait_until(lambda: request in self._results, _COMMAND_TIMEOUT_S):
+            raise UsageError(f"the lab did not respond to {text!r} within {_COMMAND_TIMEOUT_S:g} s")
+        return self._results.pop(request)
 
     async def _freeze(self) -> None:
         """Freeze the lab, and wait until all nodes have stopped and their reports are in the trace."""
@@ -147,7 +148,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def _resume(self) -> None:
         changes_before = self._freeze_changes
-        self._caught = []
+        self._breakpoint_hits = []
         self._held = {}
         self._session.resume_lab(tuple(sorted(self._drop_at)))
         self._drop_at.clear()
@@ -183,96 +184,99 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
 
     async def execute(self, text: str) -> Answer:
         """Execute any debugger command, including those that run or change the cluster."""
-        asked = debug_commands.parse_command(text)
-        handler = _HANDLERS.get(type(asked))
+        request = debug_commands.parse_command(text)
+        handler = _HANDLERS.get(type(request))
         if handler is not None:
-            return await handler(self, asked)
+            return await handler(self, request)
         if self.step == self.run.steps_available:
             self._current_hit = next(iter(self._held.values()), None)  # the subject of a bare `why`
         return self.answer(text)
 
-    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
-        return CANNOT_DELAY_TEXT if isinstance(asked, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
+    def unsupported_reason(self, request: debug_commands.DebuggerCommand) -> str:
+        return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
-    async def _go_to(self, asked: debug_commands.GoTo) -> Answer:
-        place = asked.place
-        if place.pattern is not None:
-            self._check_nodes((*place.pattern.of, *place.pattern.sender, *place.pattern.receiver))
-            return await self._run_to_pattern(place.pattern)
-        if place.kind == "time" and place.number > self.run.at_us(self.run.steps_available):
+    async def _go_to(self, request: debug_commands.GoTo) -> Answer:
+        position = request.place
+        if position.pattern is not None:
+            self._check_nodes((*position.pattern.of, *position.pattern.sender, *position.pattern.receiver))
+            return await self._run_to_pattern(position.pattern)
+        if position.kind == "time" and position.number > self.run.at_us(self.run.steps_available):
             return await self._continue_for(
-                debug_commands.Continue(place.number - self.run.at_us(self.run.steps_available))
+                debug_commands.Continue(position.number - self.run.at_us(self.run.steps_available))
             )
-        if place.kind == "violation":
+        if position.kind == "violation":
             if not await self._run(self._for_us, lambda: self.run.violation):
                 raise NotReached(f"no invariant was violated within {format_seconds(self._for_us)}")
             return self.to_violation()
-        if place.kind == "end":
+        if position.kind == "end":
             raise UsageError("a live cluster has no end; use 'continue 5s' to run it for a given time")
         raise UsageError(CANNOT_GO_BACK_TEXT)
 
     async def _run_to_pattern(self, pattern: Pattern) -> Answer:
-        began = self.run.steps_available
+        """Run the lab until the pattern or a breakpoint matches. Raise `NotReached` at the time limit."""
+        start_step = self.run.steps_available
         if can_break_on(pattern):
             self._set_breakpoints(*self._breakpoints, pattern)
             stopped = await self._run(self._for_us)
             self._set_breakpoints(*self._breakpoints)
         else:
-            stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, began), None))
+            stopped = await self._run(self._for_us, lambda: next(self.run.hits(pattern, start_step), None))
         if not stopped:
             raise NotReached(f"no match for '{pattern.text}' within {format_seconds(self._for_us)}")
-        return self._describe_stop(began, (*self._breakpoints, pattern))
+        return self._describe_stop(start_step, (*self._breakpoints, pattern))
 
-    async def _step_forward(self, asked: debug_commands.Move) -> Answer:
-        if asked.steps < 0:
+    async def _step_forward(self, request: debug_commands.Move) -> Answer:
+        if request.steps < 0:
             raise UsageError(CANNOT_GO_BACK_TEXT)
         answer = self._answer_with("cluster frozen")
-        for _ in range(asked.steps):
+        for _ in range(request.steps):
             answer = await self._run_to_pattern(Pattern(text="message", what="message"))
         return answer
 
-    async def _continue_for(self, asked: debug_commands.Continue) -> Answer:
-        began = self.run.steps_available
-        stopped = await self._run(asked.for_us or self._for_us)
+    async def _continue_for(self, request: debug_commands.Continue) -> Answer:
+        start_step = self.run.steps_available
+        stopped = await self._run(request.for_us or self._for_us)
         if stopped:
-            return self._describe_stop(began, self._breakpoints)
+            return self._describe_stop(start_step, self._breakpoints)
         why = (
             "on request"
             if self._is_halt_requested
-            else f"after {format_seconds(asked.for_us or self._for_us)}; no breakpoint was hit"
+            else f"after {format_seconds(request.for_us or self._for_us)}; no breakpoint was hit"
         )
         return self._answer_with(f"step {self.step}, {format_seconds(self.run.at_us(self.step))}: cluster frozen {why}")
 
-    def _describe_stop(self, began: int, patterns: tuple[Pattern, ...]) -> Answer:
-        """Describe where the cluster stopped after it resumed from step `began`."""
+    def _describe_stop(self, start_step: int, patterns: tuple[Pattern, ...]) -> Answer:
+        """Describe where the cluster stopped after it resumed from step `start_step`."""
         at = f"step {self.step}, {format_seconds(self.run.at_us(self.step))}"
-        for caught in self._caught:
+        for breakpoint_hit in self._breakpoint_hits:
             sent = (
-                None if caught.message is None else self.run.find_in_flight(caught.sender, caught.node, caught.message)
+                None
+                if breakpoint_hit.message is None
+                else self.run.find_in_flight(breakpoint_hit.sender, breakpoint_hit.node, breakpoint_hit.message)
             )
             if sent is not None:
-                text = f"{caught.node} stopped before reading {describe_message(sent)}"
+                text = f"{breakpoint_hit.node} stopped before reading {describe_message(sent)}"
                 self._held[sent.number] = Hit(self.step + 1, self.step, text, sent.number)
         if self._held:
             first, *others = (hit.text for hit in self._held.values())
             return self._answer_with(f"{at}: {first}", *(f"  and {other}" for other in others))
-        found = [hit for pattern in patterns for hit in self.run.hits(pattern, began)]
+        found = [hit for pattern in patterns for hit in self.run.hits(pattern, start_step)]
         if not found:
             return self._answer_with(f"{at}: cluster frozen")
         hit = min(found, key=lambda hit: hit.step)
         self.step = hit.step
         return self._answer_with(f"step {hit.step}, {format_seconds(self.run.at_us(hit.step))}: {hit.text}")
 
-    async def _break(self, asked: debug_commands.Break) -> Answer:
-        if asked.pattern is not None:
-            if not can_break_on(asked.pattern):
+    async def _break(self, request: debug_commands.Break) -> Answer:
+        if request.pattern is not None:
+            if not can_break_on(request.pattern):
                 raise UsageError(
-                    f"cannot break on '{asked.pattern.text}': nodes cannot detect this event; "
-                    f"use 'to {asked.pattern.text}'"
+                    f"cannot break on '{request.pattern.text}': nodes cannot detect this event; "
+                    f"use 'to {request.pattern.text}'"
                 )
-            self._check_nodes((*asked.pattern.of, *asked.pattern.sender, *asked.pattern.receiver))
-            self._breakpoints = (*self._breakpoints, asked.pattern)
-        elif asked.off:
+            self._check_nodes((*request.pattern.of, *request.pattern.sender, *request.pattern.receiver))
+            self._breakpoints = (*self._breakpoints, request.pattern)
+        elif request.off:
             self._breakpoints = ()
         self._set_breakpoints(*self._breakpoints)
         return self._answer_with(
@@ -282,8 +286,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
     def _set_breakpoints(self, *patterns: Pattern) -> None:
         self._session.set_breakpoints(tuple([pattern.text for pattern in patterns]))
 
-    async def _drop(self, asked: debug_commands.Drop) -> Answer:
-        number = asked.message or next(iter(self.held), 0)
+    async def _drop(self, request: debug_commands.Drop) -> Answer:
+        number = request.message or next(iter(self.held), 0)
         delivery = self.run.find_message(number)
         if number not in self.held or delivery is None:
             raise UsageError(
@@ -293,8 +297,8 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         self._drop_at.add(delivery.sent.receiver)
         return self._answer_with(f"m{number} will be dropped when the cluster resumes")
 
-    async def _run_lab_command(self, asked: debug_commands.LabCommand) -> Answer:
-        command = asked.command
+    async def _run_lab_command(self, request: debug_commands.LabCommand) -> Answer:
+        command = request.command
         if isinstance(command, _FREEZE_COMMANDS):
             raise UsageError("the debugger freezes and resumes the cluster itself; use 'continue' or 'to PATTERN'")
         if isinstance(command, _NEEDS_RUNNING_CLUSTER):
@@ -312,7 +316,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
             raise UsageError(done.answer)
         return self._answer_with(done.answer)
 
-    async def _undo(self, asked: debug_commands.Undo) -> Answer:
+    async def _undo(self, request: debug_commands.Undo) -> Answer:
         """End the newest fault, like the lab's `undo`."""
         return await self._run_lab_command(debug_commands.LabCommand(model.Undo()))
 
@@ -324,7 +328,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         await self._resume()
         before = self.view
         await self._command("heal")
-        await self._wait_until(lambda: self.view.acked is not before.acked, _COUNT_WITHIN_S)
+        await self._wait_until(lambda: self.view.acked is not before.acked, _ACKED_CHECK_TIMEOUT_S)
 
 
 @asynccontextmanager

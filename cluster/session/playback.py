@@ -2,7 +2,7 @@
 
 Invariants:
 - Damaged parts of the file are skipped and reported in `note`; everything else is replayed.
-- The position is the number of events emitted, and the view is always the fold of exactly those events.
+- The position is the number of events emitted, and the view is always the result of applying exactly those events.
 - Memory is bounded: events stay in the file, and only a limited number of views are kept as checkpoints.
 """
 
@@ -44,7 +44,7 @@ class Playback:
         self.initial = self._view
         self._checkpoints: dict[int, ClusterView] = {1: self._view}
         self._checkpoint_interval = max(500, -(-recording.count // _CHECKPOINTS_MAX))
-        self._anchor = (time.monotonic(), recording.began_us)
+        self._anchor = (time.monotonic(), recording.began_us)  # a wall-clock time, and the recording time then
         self._changed = asyncio.Event()
         self._closed = False
 
@@ -129,26 +129,32 @@ class Playback:
         self.playing = False
         return view
 
-    def step_line(self, lines: int = 1, wanted: Callable[[LogLine], bool] = lambda line: True) -> ClusterView:
-        """Move to the next (or, if `lines` is negative, previous) matching log line, or else to that end, and pause."""
-        view = self._move_to_event(self._line_after(wanted) if lines > 0 else self._line_before(wanted), None)
+    def step_line(self, lines: int = 1, matches: Callable[[LogLine], bool] = lambda line: True) -> ClusterView:
+        """Move to the next matching log line, or to the previous one if `lines` is negative, and pause.
+
+        If there is none, move to the end or the beginning of the recording.
+        """
+        view = self._move_to_event(self._line_after(matches) if lines > 0 else self._line_before(matches), None)
         self.playing = False
         return view
 
     def step_chapter(self, chapters: int = 1) -> ClusterView:
-        """Move to the next (or, if `chapters` is negative, previous) chapter start, or else to that end, and pause."""
+        """Move to the start of the next chapter, or of the previous one if `chapters` is negative, and pause.
+
+        If there is none, move to the end or the beginning of the recording.
+        """
         begins = [chapter.told for chapter in self.recording.outline.chapters]
-        later = [place for place in begins if place > self._next_event]
-        earlier = [place for place in begins if place < self._next_event]
+        later = [position for position in begins if position > self._next_event]
+        earlier = [position for position in begins if position < self._next_event]
         view = self._move_to_event(
             min(later, default=self.recording.count) if chapters > 0 else max(earlier, default=1), None
         )
         self.playing = False
         return view
 
-    def search(self, wanted: Callable[[LogLine], bool]) -> Search:
+    def search(self, matches: Callable[[LogLine], bool]) -> Search:
         """Start an incremental search of the whole recording for matching log lines."""
-        return Search(self.recording, wanted)
+        return Search(self.recording, matches)
 
     @property
     def current_event_text(self) -> str:
@@ -158,52 +164,56 @@ class Playback:
         node = getattr(event, "node", "")
         return f"event {self._next_event} of {self.recording.count}: {name}" + (f", {node}" if node else "")
 
-    def _line_after(self, wanted: Callable[[LogLine], bool]) -> int:
+    def _line_after(self, matches: Callable[[LogLine], bool]) -> int:
         view = self._view
-        for place, event in enumerate(
+        for position, event in enumerate(
             self.recording.events(self._next_event, self.recording.count), self._next_event + 1
         ):
             total = view.log_total
             view = fold(view, event)
-            if view.log_total > total and wanted(view.log[-1]):
-                return place
+            if view.log_total > total and matches(view.log[-1]):
+                return position
         return self.recording.count
 
-    def _line_before(self, wanted: Callable[[LogLine], bool]) -> int:
-        """Find the position of the previous matching log line. Only folding reveals lines, so start at checkpoints."""
+    def _line_before(self, matches: Callable[[LogLine], bool]) -> int:
+        """Find the position of the previous matching log line.
+
+        Log lines are derived by applying events to a view, so this replays forward from each checkpoint, newest first.
+        """
         until = self._next_event - 1
-        for known in sorted((place for place in self._checkpoints if place <= until), reverse=True):
-            view = self._checkpoints[known]
+        for checkpoint in sorted((position for position in self._checkpoints if position <= until), reverse=True):
+            view = self._checkpoints[checkpoint]
             found = 0
-            for place, event in enumerate(self.recording.events(known, until), known + 1):
+            for position, event in enumerate(self.recording.events(checkpoint, until), checkpoint + 1):
                 total = view.log_total
                 view = fold(view, event)
-                found = place if view.log_total > total and wanted(view.log[-1]) else found
+                found = position if view.log_total > total and matches(view.log[-1]) else found
             if found:
                 return found
-            until = known
+            until = checkpoint
         return 1
 
     def _move_to_event(self, number: int, at_us: Micros | None) -> ClusterView:
-        known = max(place for place in self._checkpoints if place <= number)
-        start = known
-        view = self._checkpoints[known]
+        """Rebuild the view after `number` events, and set the clock to `at_us` (None: the newest event's time)."""
+        checkpoint = max(position for position in self._checkpoints if position <= number)
+        start = checkpoint
+        view = self._checkpoints[checkpoint]
         if start <= self._next_event <= number:
             start = self._next_event
             view = self._view
-        for place, event in enumerate(self.recording.events(start, number), start + 1):
+        for position, event in enumerate(self.recording.events(start, number), start + 1):
             view = fold(view, event)
-            self._keep_checkpoint(place, view)
+            self._keep_checkpoint(position, view)
         self._next_event = number
         self._view = view
         self._anchor = (time.monotonic(), view.latest_event_us if at_us is None else at_us)
         self._changed.set()
         return view
 
-    def _keep_checkpoint(self, place: int, view: ClusterView) -> None:
-        """Keep the view at regular intervals, so that any position can be reached by a short fold."""
-        if place % self._checkpoint_interval == 0:
-            self._checkpoints[place] = view
+    def _keep_checkpoint(self, position: int, view: ClusterView) -> None:
+        """Keep the view at regular intervals, so that any position can be reached by replaying few events."""
+        if position % self._checkpoint_interval == 0:
+            self._checkpoints[position] = view
 
     def _take_due_events(self) -> tuple[Event, ...]:
         """Consume the events that are due at the playback clock, up to `_BATCH_MAX`."""
@@ -234,4 +244,5 @@ class Playback:
         return min(at_us + round((time.monotonic() - wall_s) * 1e6 * self.speed), self.recording.ended_us)
 
     def _move_anchor(self) -> None:
+        """Restart the playback clock from its current position, before a pause, a resume or a speed change."""
         self._anchor = (time.monotonic(), self._clock_us())

@@ -34,8 +34,8 @@ from cluster.telemetry.events import Event, LabOpened
 from cluster.text.input_files import RejectedFile, open_file
 from cluster.text.input_limits import RECORDING_BYTES_MAX
 
-_SEARCHED_BYTES = 1 << 20
-_BEGIN_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_BEGINNING`
+_SEARCH_CHUNK_BYTES = 1 << 20
+_OVERLAP_BYTES = 8  # the overlap between searched chunks; longer than a match of `FRAME_BEGINNING`
 # One corrupt timestamp can hide behind a later one, so each scan may find more. Ordinary damage needs two scans; the
 # limit is for files full of garbage.
 _SCANS_MAX = 8
@@ -64,9 +64,9 @@ class _Index:
         self._is_chapter_event = ChapterEventFilter()
         self.damaged = 0
         self.damaged_from = -1  # the offset of the first damaged frame
-        self.holes = 0
-        self.newer = Counter[str]()
-        self.cut = ""
+        self.holes = 0  # damaged frames that may have contained client history
+        self.newer = Counter[str]()  # skipped items from a newer version, by type name
+        self.cut = ""  # why the scan stopped before the end of the file, or ""
         self._known = frozenset[NodeId]()
         self._frame_times: list[tuple[Micros, Micros]] = []  # the earliest and latest timestamp of each frame
         self._events = 0
@@ -103,7 +103,7 @@ class _Index:
 
     def implausible_frames(self) -> frozenset[int]:
         """Return the offsets of the frames with implausible timestamps."""
-        return frozenset(self.frames[place].offset for place in batches_with_wrong_times(self._frame_times))
+        return frozenset(self.frames[frame_index].offset for frame_index in batches_with_wrong_times(self._frame_times))
 
 
 class Recording:
@@ -196,12 +196,12 @@ class Recording:
     def _next_frame_after(self, offset: int) -> int | None:
         """Return the offset of the next frame whose body begins at or after `offset`, or None."""
         self._file.seek(offset)
-        seen = b""
-        while piece := self._file.read(_SEARCHED_BYTES):
-            seen = seen[-_BEGIN_BYTES:] + piece
+        buffer = b""
+        while chunk := self._file.read(_SEARCH_CHUNK_BYTES):
+            buffer = buffer[-_OVERLAP_BYTES:] + chunk
             # Every frame has one of these bytes, and testing for them skips zeros much faster than the regex does.
-            if (b"\xa4" in seen or b"\xa5" in seen) and (found := FRAME_BEGINNING.search(seen)):
-                return self._file.tell() - len(seen) + found.start() - HEADER_BYTES
+            if (b"\xa4" in buffer or b"\xa5" in buffer) and (found := FRAME_BEGINNING.search(buffer)):
+                return self._file.tell() - len(buffer) + found.start() - HEADER_BYTES
         return None
 
     def _body_at(self, offset: int) -> bytes:
@@ -232,11 +232,12 @@ class Recording:
         return self.frames[-1].until_us
 
     def event(self, number: int) -> Event:
-        place = bisect.bisect_right(self.frames, number, key=lambda frame: frame.first_event) - 1
-        if self._cached[0] != place:
-            content = decode_frame(self._body_at(self.frames[place].offset))
-            self._cached = (place, content.events if content is not None else ())
-        return self._cached[1][number - self.frames[place].first_event]
+        """Return the event with this number, counted from 0. The last decoded frame is cached."""
+        frame_index = bisect.bisect_right(self.frames, number, key=lambda frame: frame.first_event) - 1
+        if self._cached[0] != frame_index:
+            content = decode_frame(self._body_at(self.frames[frame_index].offset))
+            self._cached = (frame_index, content.events if content is not None else ())
+        return self._cached[1][number - self.frames[frame_index].first_event]
 
     def events(self, first: int, last: int) -> Iterator[Event]:
         """Yield the events from `first` to `last - 1`."""
@@ -244,11 +245,11 @@ class Recording:
 
     def number_at(self, at_us: Micros) -> int:
         """Return the number of events that playback has emitted by the time `at_us`."""
-        place = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.until_us)
-        if place == len(self.frames):
+        frame_index = bisect.bisect_right(self.frames, at_us, key=lambda frame: frame.until_us)
+        if frame_index == len(self.frames):
             return self.count
-        frame = self.frames[place]
-        newest = self.frames[place - 1].until_us if place else 0
+        frame = self.frames[frame_index]
+        newest = self.frames[frame_index - 1].until_us if frame_index else 0
         for number in range(frame.first_event, frame.first_event + frame.events):
             newest = max(newest, self.event(number).at_us)
             if newest > at_us:

@@ -139,10 +139,13 @@ def _unknown_type_name(raw: msgspec.Raw, known: frozenset[str]) -> str:
     return name
 
 
-def one_bit_apart(one: str, other: str) -> bool:
-    """Check whether two names differ in exactly one bit. That is taken as corruption, so no two type tags may."""
-    differing = [a ^ b for a, b in zip(one.encode(), other.encode(), strict=False) if a != b]
-    return len(one) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
+def one_bit_apart(name: str, other: str) -> bool:
+    """Check whether two names differ in exactly one bit.
+
+    Such a difference is treated as corruption, so any two real type tags must differ in more than one bit.
+    """
+    differing = [a ^ b for a, b in zip(name.encode(), other.encode(), strict=False) if a != b]
+    return len(name) == len(other) and len(differing) == 1 and differing[0].bit_count() == 1
 
 
 def unknown_types_text(unknown: Mapping[str, int]) -> str:

@@ -1,7 +1,7 @@
-"""Searches the event log of a recording incrementally, because folding an hour of events takes several seconds.
+"""Searches the event log of a recording incrementally, because replaying an hour of events takes several seconds.
 
 Invariants:
-- The search folds every event, as playback does, so it finds the same lines as stepping through the recording.
+- The search applies every event to a view, as playback does, so it finds the same lines as stepping does.
 - Memory is bounded: all matches are counted, but those that are close together share one position.
 """
 
@@ -16,16 +16,16 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
 POSITIONS_MAX = 2_000  # the limit on stored positions; more than any timeline has columns
-_EVENTS_AT_ONCE = 200  # events to fold between two checks of the deadline
+_EVENTS_AT_ONCE = 200  # events to apply between two checks of the deadline
 
 
 class Search:
     """A search in progress. Advance it in short slices until `hits.whole` is true."""
 
-    def __init__(self, recording: Recording, wanted: Callable[[LogLine], bool]) -> None:
+    def __init__(self, recording: Recording, matches: Callable[[LogLine], bool]) -> None:
         self.hits = SearchMatches()
         self._recording = recording
-        self._matches = wanted
+        self._matches = matches
         self._view = EMPTY
         self._next = 0
         self._least_distance_us = (recording.ended_us - recording.began_us) // POSITIONS_MAX
@@ -43,9 +43,9 @@ class Search:
                 if self._view.log_total == total or not self._matches(self._view.log[-1]):
                     continue
                 lines += 1
-                place_us = max(0, self._view.latest_event_us - self._recording.began_us)
-                if not at_us or place_us - at_us[-1] > self._least_distance_us:
-                    at_us.append(place_us)
+                position_us = max(0, self._view.latest_event_us - self._recording.began_us)
+                if not at_us or position_us - at_us[-1] > self._least_distance_us:
+                    at_us.append(position_us)
             self._next = last
         self.hits = SearchMatches(tuple(at_us), lines, whole=self._next == self._recording.count)
         return self.hits

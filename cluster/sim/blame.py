@@ -34,8 +34,8 @@ def can_blame(setup: Setup) -> bool:
     return bool(setup.mistakes) and set(setup.mistakes) <= set(RaftPolicy.__struct_fields__)
 
 
-def find_culprit_step(setup: Setup, law: str, found_at: int) -> Blame:
-    """Find the step that causes the violation of invariant `law`, which was detected at step `found_at`.
+def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
+    """Find the step that causes the violation of invariant `invariant`, which was detected at step `found_at`.
 
     Raise `UsageError` if the run has no injected bug that can be fixed mid-run, or if the bug is not the cause.
     """
@@ -46,9 +46,9 @@ def find_culprit_step(setup: Setup, law: str, found_at: int) -> Blame:
             f"{', '.join(setup.mistakes)}: blame does not support client-side bugs, which cannot be fixed mid-run"
         )
     setup = msgspec.structs.replace(setup, steps=min(setup.steps, found_at))
-    if _is_still_violated(setup, law, 0):
+    if _is_still_violated(setup, invariant, 0):
         raise UsageError(
-            f"the injected bug is not the cause: the violation ({display_check(law)}) also occurs without it"
+            f"the injected bug is not the cause: the violation ({display_check(invariant)}) also occurs without it"
         )
     last_safe = 0
     first_violating = found_at
@@ -56,15 +56,15 @@ def find_culprit_step(setup: Setup, law: str, found_at: int) -> Blame:
     while first_violating - last_safe > 1:
         middle = (last_safe + first_violating) // 2
         runs += 1
-        if _is_still_violated(setup, law, middle):
+        if _is_still_violated(setup, invariant, middle):
             first_violating = middle
         else:
             last_safe = middle
-    return Blame(first_violating, law, runs)
+    return Blame(first_violating, invariant, runs)
 
 
-def _is_still_violated(setup: Setup, law: str, after: int) -> bool:
-    """Check whether the invariant is still violated when the injected bugs are fixed after `after` steps."""
+def _is_still_violated(setup: Setup, invariant: str, after: int) -> bool:
+    """Check whether the invariant is still violated if the injected bugs are fixed at the end of step `after`."""
     simulation = SteppedRun(setup)
     simulation.advance(after)
     world = simulation.world
@@ -74,4 +74,4 @@ def _is_still_violated(setup: Setup, law: str, after: int) -> bool:
             host.replica.retune(world.policy.raft)
     while not simulation.over:
         simulation.advance(STEPS_MAX)
-    return simulation.violation is not None and simulation.violation.light == law
+    return simulation.violation is not None and simulation.violation.light == invariant

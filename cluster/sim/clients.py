@@ -29,11 +29,11 @@ from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 if TYPE_CHECKING:
     from cluster.sim.world import World
 
-SLOTS = 16
+SLOTS = 16  # single-writer keys per client
 TIMEOUTS_US: tuple[Micros, ...] = (150 * MS, 400 * MS, 800 * MS)
 # The chance of switching to a random node before an operation. A client that stays with a stale leader learns nothing.
 ROAMING_CHANCE = 0.05
-STEADY_US: Micros = 50 * MS
+STEADY_US: Micros = 50 * MS  # the pause between operations of `SteadyWriter`, and between retries of a script operation
 _FIRST_OPERATOR_NUMBER = 1_000_000  # above the numbers of all workload clients
 ATTEMPTS_MAX = 4  # per operation, for a client that retries
 RETRYING_CLIENTS_SHARE = 0.5
@@ -161,6 +161,7 @@ class Client:
             self._fail_after_latency(request.token, Reply("fail", error="connection refused"), target)
 
     def _choose(self) -> Operation:
+        """Sample the next operation: a read, put or compare-and-swap on a hot key, or a write to a slot."""
         if self._lease_read_share == _ONLY_LEASE_READS:
             return Get(self._world.keys.next(self._rng), LEASE)
         if self._random() * 100 < self._read_percent:
@@ -218,6 +219,7 @@ class Client:
             self._finish_operation(reply, node)
 
     def _finish_operation(self, reply: Reply, node: NodeId) -> None:
+        """Retry the current operation if allowed. Otherwise record its outcome and call `on_finished`."""
         operation = self._operation
         assert operation is not None
         if self._may_have_happened and reply.outcome == "fail":
@@ -327,12 +329,12 @@ class SingleOperationClient(Client):
         self,
         world: World,
         number: int,
-        wanted: Operation,
+        operation: Operation,
         failed: Callable[[str], None],
         succeeded: Callable[[Reply, NodeId], None] | None = None,
     ) -> None:
         super().__init__(world, _FIRST_OPERATOR_NUMBER + number, STEADY_US)
-        self._requested_operation = wanted
+        self._requested_operation = operation
         self._failed = failed
         self._until_us = world.now + COMMAND_TIMEOUT_US
         self._succeeded = succeeded

@@ -28,13 +28,13 @@ class Comparison(msgspec.Struct, frozen=True):
     consequences: list[str]
 
 
-def compare_branches(one: Branch, other: Branch) -> Comparison:
+def compare_branches(base: Branch, other: Branch) -> Comparison:
     """Run both branches to their ends and compare them."""
-    both = (one, other)
+    both = (base, other)
     ends = [_end_of_run_text(run) for run in both]
-    first_difference = _first_different_step(one, other)
+    first_difference = _first_different_step(base, other)
     if first_difference is None:
-        return Comparison([], [f"{one.name} and {other.name} are identical"])
+        return Comparison([], [f"{base.name} and {other.name} are identical"])
     lines = [f"first difference: step {first_difference}"]
     for run in both:
         events = [render(claim) for claim in claims_at_step(run.trace, first_difference)] or ["no node event"]
@@ -53,9 +53,9 @@ def compare_branches(one: Branch, other: Branch) -> Comparison:
     return Comparison(divergence, lines)
 
 
-def _first_different_step(one: Branch, other: Branch) -> int | None:
+def _first_different_step(base: Branch, other: Branch) -> int | None:
     """Return the first step at which the two traces differ, or None if they are identical."""
-    records = ((trace.turns, trace.losses, trace.events) for trace in (one.trace, other.trace))
+    records = ((trace.turns, trace.losses, trace.events) for trace in (base.trace, other.trace))
     steps = [_first_difference(left, right) for left, right in zip(*records, strict=True)]
     return min((step for step in steps if step is not None), default=None)
 
@@ -88,11 +88,11 @@ def _election_text(run: Branch, turn: Turn | None) -> str:
     return f"step {turn.step}, {format_seconds(turn.at_us)}: {sentence}"
 
 
-def _delay_text(other: Branch, one_turn: Turn | None, other_turn: Turn | None) -> list[str]:
+def _delay_text(other: Branch, base_turn: Turn | None, other_turn: Turn | None) -> list[str]:
     """Describe how much later or sooner the `other` branch elects a leader, if the difference is at least 1 ms."""
-    if one_turn is None or other_turn is None:
+    if base_turn is None or other_turn is None:
         return []
-    late_us = other_turn.at_us - one_turn.at_us
+    late_us = other_turn.at_us - base_turn.at_us
     if abs(late_us) < MS:
         return []
     return [f"  {other.name} elects its next leader {abs(late_us) // MS:,} ms {'later' if late_us > 0 else 'sooner'}"]
@@ -102,14 +102,14 @@ def _end_of_run_text(run: Branch) -> str:
     outcome = run.outcome()
     trace = run.trace
     last = run.trace.steps
-    found = outcome.violation
+    violation = outcome.violation
     leaders: list[NodeId] = [node for node in run.setup.members if trace.value(node, "role", last) == "leader"]
     leadership = (
         " and ".join([f"{node} leads term {trace.value(node, 'term', last)}" for node in leaders]) or "no leader"
     )
     commit = max(int(trace.value(node, "commit", last) or 0) for node in run.setup.members)
     counters = outcome.exercised
-    verdict = "all invariants hold" if found is None else violation_text(found.light, found.evidence)
+    verdict = "all invariants hold" if violation is None else violation_text(violation.light, violation.evidence)
     unknown = f"{counters.unknown} operation{'s' * (counters.unknown != 1)}"
     operations = f"{counters.acked} writes acknowledged, {unknown} with unknown outcome"
     return f"{leadership}, committed up to {commit}; {operations}; {verdict}"

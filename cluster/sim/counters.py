@@ -6,10 +6,10 @@ import msgspec
 
 
 class RunCounters(msgspec.Struct):
-    """The counters of one run, or the sum of several. A run that exercised nothing proves nothing."""
+    """The counters of one run, or the sum of several. They show whether a passing run tested anything."""
 
     crashes: int = 0
-    cuts: int = 0
+    cuts: int = 0  # network partitions
     pauses: int = 0
     disk_faults: int = 0
     snapshots: int = 0
@@ -23,7 +23,7 @@ class RunCounters(msgspec.Struct):
     torn_writes: int = 0
     acked: int = 0
     reads: int = 0
-    unknown: int = 0
+    unknown: int = 0  # operations with an unknown outcome
     retried: int = 0  # retries within a session
 
     @property

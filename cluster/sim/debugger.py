@@ -60,20 +60,20 @@ class Debugger(ReadOnlyDebugger[Branch]):
 
     def _blame(self, request: debug_commands.Blame) -> Answer:
         outcome = self.run.outcome()
-        found = outcome.violation
-        if found is None:
+        violation = outcome.violation
+        if violation is None:
             raise NotReached(f"nothing to blame: no invariant is violated in {self.run.steps_available:,} steps")
-        blame = find_culprit_step(self.run.setup, found.light, outcome.at_step)
+        blame = find_culprit_step(self.run.setup, violation.light, outcome.at_step)
         self.step = blame.step
         several = len(self.run.setup.mistakes) > 1
-        mistakes = " and ".join(self.run.setup.mistakes)
+        bug_names = " and ".join(self.run.setup.mistakes)
         bugs = "the bugs are" if several else "the bug is"
         reasons = render_reasons(
             [*claims_at_step(self.run.trace, blame.step), *writes_submitted_at(self.run.trace, blame.step)]
         )
         causes = "cause" if several else "causes"
         return self._answer_with(
-            f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {mistakes} {causes} the violation",
+            f"step {blame.step}, {format_seconds(self.run.at_us(blame.step))}: {bug_names} {causes} the violation",
             *(f"  {reason.text}" for reason in reasons or [Reason(blame.step, NO_TURN_TEXT)]),
             f"If {bugs} fixed before this step, the invariant holds ({display_check(blame.law)}). "
             "If fixed after it, the violation still occurs.",
@@ -96,9 +96,9 @@ class Debugger(ReadOnlyDebugger[Branch]):
                 raise UsageError(self._no_message_text(number))
             raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
         if end is not None and end.step <= self.step:
-            became = "received" if message.taken is not None else "lost"
+            outcome = "received" if message.taken is not None else "lost"
             raise UsageError(
-                f"m{number} was {became} at step {end.step}: use 'to m{number}' to go back to when it was in flight"
+                f"m{number} was {outcome} at step {end.step}: use 'to m{number}' to go back to when it was in flight"
             )
         return self._create_branch(
             request, f", {message.sent.kind} from {message.sent.sender} to {message.sent.receiver}"
@@ -114,8 +114,8 @@ class Debugger(ReadOnlyDebugger[Branch]):
         self.run.advance_to(self.step + 1)
         numbers = [turn.trigger for turn in self.run.trace.at(self.step + 1) if turn.sender]
         if not numbers:
-            taken = any(turn.sender for turn in self.run.trace.at(self.step))
-            hint = f"; for the message of step {self.step}, use 'back' first" if taken else ""
+            has_delivery = any(turn.sender for turn in self.run.trace.at(self.step))
+            hint = f"; for the message of step {self.step}, use 'back' first" if has_delivery else ""
             raise UsageError(
                 f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"
             )
@@ -129,9 +129,9 @@ class Debugger(ReadOnlyDebugger[Branch]):
             )
         return self._create_branch(request)
 
-    def _create_branch(self, action: StepAction, what: str = "") -> Answer:
-        """Create a branch that applies an action before the next step, and switch to it. `what` extends the output."""
-        name = next((message for message in ascii_lowercase[:BRANCHES_MAX] if message not in self.branches), "")
+    def _create_branch(self, action: StepAction, detail: str = "") -> Answer:
+        """Create a branch that applies an action before the next step, switch to it, and print it with `detail`."""
+        name = next((letter for letter in ascii_lowercase[:BRANCHES_MAX] if letter not in self.branches), "")
         if not name:
             raise UsageError(f"cannot create another branch: the limit is {BRANCHES_MAX}")
         override = override_written(Override(self.step + 1, action))
@@ -142,7 +142,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
         self._branches[name] = branch
         self._switch_branch(branch, self.step)
         return self._answer_with(
-            f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{what}"
+            f"branch {name} (from {branch.parent} at step {self.step}): {branch.branch_command}{detail}"
         )
 
     def _switch_branch(self, branch: Branch, step: int) -> None:

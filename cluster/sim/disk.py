@@ -31,7 +31,7 @@ SECTOR_BYTES = 512
 class Disk:
     """The disk of one node.
 
-    `later(delay_us, act, argument)` schedules a callback. `durable(token)` is called when a group commit completes.
+    `later(delay_us, callback, argument)` schedules a call. `durable(token)` is called when a group commit completes.
     """
 
     def __init__(
@@ -78,6 +78,7 @@ class Disk:
             self._begin()
 
     def _begin(self) -> None:
+        """Start a group commit of all queued writes, unless a fault blocks the disk."""
         if self._mode in ("hang", "fail"):
             self._is_held_by_fault = True
             return
@@ -137,6 +138,7 @@ class Disk:
         self._files = DiskFiles(self._node, self._rng.randrange(1 << 32))
 
     def _tear_write(self, data: bytes) -> bytes:
+        """Return the part of a write that survives a crash: nothing, everything, a prefix or random sectors."""
         roll = self._rng.randrange(4)
         if roll == 0:
             return b""

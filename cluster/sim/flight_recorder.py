@@ -64,6 +64,8 @@ def decompress_recording(data: bytes, name: str) -> bytes:
 
 
 class _FlightRecorder:
+    """Keeps a sliding window of the newest items of a run, and the cluster state at the start of the window."""
+
     def __init__(self, items_max: int) -> None:
         self._items_max = items_max
         self._window: deque[_Item] = deque()
@@ -161,7 +163,7 @@ class _FlightRecorder:
 def _note_of(step: _NodeStep) -> Note:
     turn = step.turn
     sent = [(message.receiver, message.message) for message in turn.sent]
-    taken = START if turn.took == START else turn.input
+    handled_input = START if turn.took == START else turn.input
     return turn_note(
-        turn.at_us, turn.at_us, taken, step.fields if turn.changed else (), sent, turn.writes, turn.reports
+        turn.at_us, turn.at_us, handled_input, step.fields if turn.changed else (), sent, turn.writes, turn.reports
     )

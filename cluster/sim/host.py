@@ -75,12 +75,14 @@ class Host:
         "shown_runs",
     )
 
-    def __init__(self, world: World, node: NodeId, around: SimEnvironment) -> None:
+    def __init__(self, world: World, node: NodeId, environment: SimEnvironment) -> None:
         self._world = world
         self.node = node
-        self._batch_us = around.batch_us
+        self._batch_us = environment.batch_us
         self.number = int(node[1:])
-        self.disk = Disk(node, around.disk_us, SeededRng(world.setup.seed, "disk", node), world.later, self._durable)
+        self.disk = Disk(
+            node, environment.disk_us, SeededRng(world.setup.seed, "disk", node), world.later, self._durable
+        )
         self.links: dict[NodeId, Link] = {}
         self.replica: Replica | None = None
         self.epoch = 0
@@ -119,10 +121,10 @@ class Host:
         self._report_process("up", "started")
         raft = self.replica.raft
         last_term = entries[-1].term if entries else base[1]
-        group = None if raft is None else raft.config_at(recovered.committed[0])
+        membership = None if raft is None else raft.config_at(recovered.committed[0])
         world.checker.check_event(
             NodeReady(
-                self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, group
+                self.node, world.now, self.epoch, 0, hard.term, last_index, last_term, *recovered.committed, membership
             )
         )
         self.take(_TICK)
@@ -269,10 +271,10 @@ class Host:
     def _gossip(self, effect: SendGossip) -> None:
         self.links[effect.to].send_gossip(effect.message)
 
-    def _answer(self, answer: SendReply) -> None:
-        client = self._open_requests.pop(answer.token, None)
+    def _send_reply(self, effect: SendReply) -> None:
+        client = self._open_requests.pop(effect.token, None)
         if client is not None:
-            client.on_response(answer.token, answer.reply, self.node)
+            client.on_response(effect.token, effect.reply, self.node)
 
     def protocol_now(self) -> Micros:
         """Return the time on the node's clock, including its offset, skew and drift."""
@@ -322,7 +324,7 @@ _TICK = Tick()
 _PERFORM: dict[type, Callable[[Host, Any], None]] = {
     Persist: Host._persist,
     Report: Host._report,
-    SendReply: Host._answer,
+    SendReply: Host._send_reply,
     SendGossip: Host._gossip,
 }
 

@@ -38,7 +38,7 @@ class _OpenRequest:
 
 
 class LeaderRequests:
-    """Call `update` whenever the view has changed."""
+    """The open requests to the leader, with their retries. Call `update` whenever the cluster view has changed."""
 
     def __init__(self, world: World, view: Callable[[], ClusterView]) -> None:
         self._world = world
@@ -51,6 +51,7 @@ class LeaderRequests:
         return any(entry.is_awaited and self._world.now < entry.deadline_us for entry in self._open)
 
     def submit(self, command: LeaderCommand, finished: Callable[[CommandResult], None], *, is_awaited: bool) -> None:
+        """Send a command, and call `finished` with its result. With `is_awaited`, the run waits for the result."""
         entry = _OpenRequest(command, self._world.now + COMMAND_TIMEOUT_US, finished, is_awaited=is_awaited)
         self._open.append(entry)
         self._attempt(entry)
@@ -74,6 +75,7 @@ class LeaderRequests:
         self._open.clear()
 
     def _is_queued(self, entry: _OpenRequest) -> bool:
+        """Check whether a membership change must wait for an earlier one."""
         changes = (other for other in self._open if not isinstance(other.request.command, model.Transfer))
         return not isinstance(entry.request.command, model.Transfer) and next(changes) is not entry
 

@@ -48,16 +48,16 @@ class Link:
         "target",
     )
 
-    def __init__(self, world: World, source: Host, target: Host, around: SimEnvironment) -> None:
+    def __init__(self, world: World, source: Host, target: Host, environment: SimEnvironment) -> None:
         self._world = world
         self.source = source
         self.target = target
         self._rng = world.network_rng
         self._random = self._rng.random
-        self._latency_us = around.latency_us
-        self._spread_us = around.spread_us
-        self._tail = around.tail
-        self._in_order = around.in_order
+        self._latency_us = environment.latency_us
+        self._spread_us = environment.spread_us
+        self._tail = environment.tail
+        self._in_order = environment.in_order
         self._last_us: Micros = 0  # the arrival time of the newest ordered message
         self._free_at_us: Micros = 0  # when a throttled link finishes sending its queue
         self.fault: LinkFault | None = None

@@ -27,9 +27,13 @@ def describe_log(host: Host, raft: Raft, now: Micros) -> list[str]:
 def describe_progress(host: Host, raft: Raft, now: Micros) -> list[str]:
     """List a leader's replication state for each follower (`nextIndex` and `matchIndex` in the Raft paper)."""
     lines = []
-    for peer, known in raft.state.progress.items():
-        last_response = f"last response {(now - known.acked_us) // MS} ms ago" if known.acked_seq else "no response yet"
-        lines.append(f"{peer}  next {known.next_index}, match {known.match_index}, {known.state}, {last_response}")
+    for peer, progress in raft.state.progress.items():
+        last_response = (
+            f"last response {(now - progress.acked_us) // MS} ms ago" if progress.acked_seq else "no response yet"
+        )
+        lines.append(
+            f"{peer}  next {progress.next_index}, match {progress.match_index}, {progress.state}, {last_response}"
+        )
     return lines or [f"{host.node} is not the leader"]
 
 

@@ -41,21 +41,21 @@ def format_override(override: Override) -> str:
     return f"before {override.before} {_step_action_text(override.deed)}"
 
 
-def _step_action_text(deed: StepAction) -> str:
-    if isinstance(deed, LabCommand):
-        return deed.command.canonical()
-    if isinstance(deed, DelayMessage):
-        return f"late m{deed.message} {write_duration(deed.by_us)}"
-    return f"drop m{deed.message}"
+def _step_action_text(action: StepAction) -> str:
+    if isinstance(action, LabCommand):
+        return action.command.canonical()
+    if isinstance(action, DelayMessage):
+        return f"late m{action.message} {write_duration(action.by_us)}"
+    return f"drop m{action.message}"
 
 
 def parse_override(text: str) -> Override:
     """Parse a line of `Setup.overrides`. Raise `UsageError` if it is invalid."""
     found = _OVERRIDE.match(text)
-    deed = parse_command(found[2]) if found is not None else None
-    if found is None or not isinstance(deed, Drop | DelayMessage | LabCommand):
+    action = parse_command(found[2]) if found is not None else None
+    if found is None or not isinstance(action, Drop | DelayMessage | LabCommand):
         raise UsageError(f"{text!r} is not a valid override; example: 'before 877 drop m906'")
-    return Override(int(found[1]), deed)
+    return Override(int(found[1]), action)
 
 
 def _execute_command(world: World, command: Command) -> None:
@@ -73,19 +73,19 @@ def _execute_command(world: World, command: Command) -> None:
     world.execute_command(command)
 
 
-def apply_step_action(world: World, deed: StepAction) -> None:
+def apply_step_action(world: World, action: StepAction) -> None:
     """Apply an action now. Raise `UsageError` if it does not apply, for example if the message is not in flight."""
-    if isinstance(deed, LabCommand):
-        _execute_command(world, deed.command)
+    if isinstance(action, LabCommand):
+        _execute_command(world, action.command)
         return
     heap = world.heap
-    at = next((at for at, (_, number, _, _) in enumerate(heap) if number == deed.message), None)
+    at = next((at for at, (_, number, _, _) in enumerate(heap) if number == action.message), None)
     link = None if at is None else getattr(heap[at][2], "__self__", None)
     if at is None or not isinstance(link, Link):
-        raise UsageError(f"message m{deed.message} is not in flight before step {world.steps + 1}")
+        raise UsageError(f"message m{action.message} is not in flight before step {world.steps + 1}")
     due_us, number, deliver, message = heap[at]
-    if isinstance(deed, Drop):
+    if isinstance(action, Drop):
         heap[at] = due_us, number, link.lose, message  # at the same time, so that all other steps keep their numbers
     else:
-        heap[at] = due_us + deed.by_us, number, deliver, message
+        heap[at] = due_us + action.by_us, number, deliver, message
         heapify(heap)

@@ -38,6 +38,7 @@ class SeededRng:
         return options[int(self.random() * len(options))]
 
     def chance(self, share: float) -> bool:
+        """Return True with probability `share`."""
         return self.random() < share
 
     def sample(self, population: list[NodeId], k: int) -> list[NodeId]:

@@ -25,6 +25,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     Attributes:
         messages: The number of delivered messages, without heartbeats and gossip.
         client_messages: How many of `messages` were client requests and responses.
+        exercised: The counts of faults, protocol events and client operations.
         schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
         unjudged: The reason why part of the client history could not be checked, or "".
@@ -81,10 +82,10 @@ def run_whole_script(setup: Setup) -> Outcome:
     )
 
 
-def build_outcome(course: SteppedRun) -> Outcome:
+def build_outcome(simulation: SteppedRun) -> Outcome:
     """Summarize a finished run."""
-    world = course.world
-    violation = course.violation
+    world = simulation.world
+    violation = simulation.violation
     counters = world.checker.counters
     counters.torn_writes = sum(host.disk.crashes_amid_write for host in world.hosts.values())
     return Outcome(

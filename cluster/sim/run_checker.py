@@ -103,9 +103,9 @@ class RunChecker:
             self.counters.snapshots += kind in _SNAPSHOTS
             if (
                 self._run_listener is not None
-                and (shown := to_telemetry_event(host.node, self._world.now, report)) is not None
+                and (telemetry_event := to_telemetry_event(host.node, self._world.now, report)) is not None
             ):
-                self._run_listener(shown)
+                self._run_listener(telemetry_event)
             return
         event = to_telemetry_event(host.node, self._world.now, report)
         if kind is Truncated:

@@ -24,12 +24,12 @@ FaultSequence = list[tuple[Micros, str]]
 _FIRST_US: Micros = 600 * MS
 
 
-def iter_schedule(setup: Setup, surroundings: SimEnvironment) -> Iterator[TimedCommand]:
+def iter_schedule(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
     """Yield the faults in time order. A generated schedule is infinite."""
     if setup.schedule is not None:
         yield from parse_script("\n".join(setup.schedule), "schedule")
-    elif surroundings.faults:
-        yield from _generate_faults(setup, surroundings)
+    elif environment.faults:
+        yield from _generate_faults(setup, environment)
 
 
 def format_timed_command(timed: TimedCommand) -> str:
@@ -38,14 +38,14 @@ def format_timed_command(timed: TimedCommand) -> str:
     return f"at {at_us // SECOND}.{at_us % SECOND:06d} {command.canonical()}"
 
 
-def _generate_faults(setup: Setup, surroundings: SimEnvironment) -> Iterator[TimedCommand]:
+def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
     rng = SeededRng(setup.seed, "faults")
     now: Micros = _FIRST_US
     while True:
-        now += rng.tailed_us(surroundings.gap_us)
-        kind = rng.choice(surroundings.faults)
+        now += rng.tailed_us(environment.gap_us)
+        kind = rng.choice(environment.faults)
         at_us = now
-        for wait_us, text in FAULT_SEQUENCES[kind](_FaultGenerator(rng, setup.nodes, surroundings.fault_us)):
+        for wait_us, text in FAULT_SEQUENCES[kind](_FaultGenerator(rng, setup.nodes, environment.fault_us)):
             at_us += wait_us
             yield at_us, parse(text)
         now = at_us
@@ -60,6 +60,7 @@ class _FaultGenerator:
         self.typical_us = typical_us
 
     def lasting(self) -> str:
+        """Return a `for DURATION` clause with a random duration."""
         return f"for {write_duration(max(MS, self.rng.tailed_us(self.typical_us)) // MS * MS)}"
 
     def node(self) -> str:
@@ -129,7 +130,7 @@ def _slow(generator: _FaultGenerator) -> FaultSequence:
 
 
 def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
-    """Delay messages to the leader, then block its outgoing ones, so that it stays in office during an election.
+    """Delay messages to the leader, then block its outgoing ones, so that it remains leader during an election.
 
     The delayed responses must arrive within its election timeout. A lease measured from when a broadcast was *sent*
     expires long before a successor writes; a longer one, or one measured from a response, does not (dissertation
@@ -139,9 +140,9 @@ def _delay_then_isolate_leader(generator: _FaultGenerator) -> FaultSequence:
     delay_ms = rng.choice((100, 150, 200))
     delayed_us = rng.between(100, 400) * MS
     mute_us = rng.between(300, 900) * MS
-    lasting = write_duration(delayed_us + mute_us)
+    duration = write_duration(delayed_us + mute_us)
     return [
-        (0, f"slow rest > leader {delay_ms}ms ±{delay_ms // 5}ms for {lasting}"),
+        (0, f"slow rest > leader {delay_ms}ms ±{delay_ms // 5}ms for {duration}"),
         (delayed_us, f"cut leader > rest for {write_duration(mute_us)}"),
     ]
 
@@ -193,19 +194,19 @@ def _membership_changes(generator: _FaultGenerator) -> FaultSequence:
     rng = generator.rng
     sequence = list[tuple[Micros, str]]()
     for _ in range(rng.between(1, 3)):
-        one = generator.node()
+        node = generator.node()
         other = generator.node()
         texts = (
-            f"remove {one}",
-            f"remove {one},{other}",
-            f"add {one}",
-            f"add {one},{other}",
-            f"add {one} learner",
-            f"replace {one} {other}",
+            f"remove {node}",
+            f"remove {node},{other}",
+            f"add {node}",
+            f"add {node},{other}",
+            f"add {node} learner",
+            f"replace {node} {other}",
         )
         sequence.append((rng.between(20, 400) * MS, rng.choice(texts)))
-    everyone = ",".join(f"n{number}" for number in range(1, min(generator.nodes, 5) + 1))
-    return [*sequence, (rng.between(100, 1_500) * MS, f"add {everyone}")]
+    initial_voters = ",".join(f"n{number}" for number in range(1, min(generator.nodes, 5) + 1))
+    return [*sequence, (rng.between(100, 1_500) * MS, f"add {initial_voters}")]
 
 
 FAULT_SEQUENCES: Mapping[str, Callable[[_FaultGenerator], FaultSequence]] = MappingProxyType(

@@ -23,9 +23,9 @@ BeforeHealing = Callable[[Sequence[int], bool], None]
 
 
 def execute_immediate(
-    world: World, command: model.Command, roster: Roster, seat: str, before_healing: BeforeHealing
+    world: World, command: model.Command, roster: Roster, client_name: str, before_healing: BeforeHealing
 ) -> CommandResult:
-    """Execute a command and return its result. Raises `UsageError` if it is rejected or needless."""
+    """Execute a command and return its result. Raise `UsageError` if it is rejected or would have no effect."""
     match command:
         case model.Heal():
             heal = command.resolved(roster)
@@ -34,7 +34,7 @@ def execute_immediate(
             preconditions.check_heal(command, heal, leases)
             return _end_leases(world, leases, "healed")
         case model.Undo():
-            lease = world.leases.newest_of(seat)
+            lease = world.leases.newest_of(client_name)
             if lease is None:
                 raise UsageError("nothing to undo: the script has no active faults")
             before_healing([lease.id], False)
@@ -49,7 +49,7 @@ def execute_immediate(
     if isinstance(resolved, model.Pause | model.Crash):
         resolved = msgspec.structs.replace(resolved, targets=preconditions.select_stop_targets(resolved, roster.down))
     if isinstance(resolved, model.Fault):
-        lease = world.start_fault(resolved, roster, seat)
+        lease = world.start_fault(resolved, roster, client_name)
         return CommandResult(CommandOutcome.DONE, f"#{lease.id} {display_command(lease.text)}", fault=lease.id)
     world.execute_command(resolved)
     return CommandResult(CommandOutcome.DONE, display_command(resolved.canonical()))

@@ -153,7 +153,7 @@ class ScriptRun:
 
     @property
     def over(self) -> bool:
-        """Whether the script has had its time and every line that does not repeat has its result."""
+        """Whether the script's run time has elapsed and every line that does not repeat has a result."""
         return self._is_time_up and not self._open_operations and not self._leader_requests.is_awaited
 
     @property
@@ -215,8 +215,8 @@ class ScriptRun:
         """Execute one line. Raise `UsageError` if the command is rejected or has no effect."""
         self._expire_repetitions()
         roster = self._roster()
-        seat = self._client_name_for(execution, roster)
-        if seat is None:
+        client_name = self._client_name_for(execution, roster)
+        if client_name is None:
             return
         for check in [check for check in self._expectations if check.ends_before(self._world.now)]:
             self._close_expectation(check, check.conclude(self._view), at_once=False)
@@ -229,7 +229,8 @@ class ScriptRun:
             self._request_from_leader(command.resolved(roster), roster, execution)
         else:
             self._record(
-                execution, execute_immediate(self._world, command, roster, seat, self._cancel_repeated_expectations)
+                execution,
+                execute_immediate(self._world, command, roster, client_name, self._cancel_repeated_expectations),
             )
 
     def _roster(self) -> Roster:
@@ -289,6 +290,7 @@ class ScriptRun:
     # ---- expectations -------------------------------------------------------------------------------------------
 
     def on_event(self, event: Event | HistoryLine) -> None:
+        """Update the cluster view, the leader requests and the open expectations from one event."""
         if isinstance(event, LabClosed):
             return  # reported at the first violation; the script may run on after it
         if not isinstance(event, HistoryLine):
@@ -328,7 +330,10 @@ class ScriptRun:
                 self._close_expectation(check, CANCELLED, at_once=False)
 
     def _close_expectation(self, check: ExpectationCheck, result: CommandResult, *, at_once: bool) -> None:
-        """Record the result. Unless `at_once`, raise a miss in its own step, so that it cannot interrupt a node."""
+        """Record an expectation's result, and raise a violation if the expectation was missed.
+
+        Unless `at_once`, the violation is raised in a separate step, so that it cannot interrupt a node's input.
+        """
         self._record(self._expectations.pop(check), result)
         if result.outcome is not CommandOutcome.MISSED:
             return
@@ -347,6 +352,7 @@ class ScriptRun:
 
 
 def _unroll(lines: Sequence[ScriptLine]) -> Iterator[Execution]:
+    """Return all executions of the script's lines in time order, with each `every` line expanded lazily."""
     steps = [(line.at_us, line.command) for line in lines]
     times = repetition_times(steps, _FOREVER_US)
     commands = [cast("model.Command", executed_command(line.command)) for line in lines]

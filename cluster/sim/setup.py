@@ -47,7 +47,7 @@ STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
 # The version of the script semantics. A repro without one was saved with revision 1, and replays only with those rules.
 SCRIPT_REVISION = 2
-_ELECTION_US_MIN: Micros = 3  # a heartbeat is a third of it
+_ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
 
 
@@ -121,15 +121,15 @@ def check_setup(setup: Setup) -> None:
     if not 1 <= setup.steps <= STEPS_MAX:
         raise UsageError(f"a run must have 1 to {STEPS_MAX} steps, not {setup.steps}")
     if not (0 <= setup.clients <= CLIENTS_MAX and setup.think_us >= 0):
-        asked = f"{setup.clients} clients and {setup.think_us} µs"
-        raise UsageError(f"a run must have 0 to {CLIENTS_MAX} clients and a non-negative think time, not {asked}")
+        actual = f"{setup.clients} clients and {setup.think_us} µs"
+        raise UsageError(f"a run must have 0 to {CLIENTS_MAX} clients and a non-negative think time, not {actual}")
     if not 1 <= setup.script_revision <= SCRIPT_REVISION:
         raise UsageError(
             f"unsupported script revision {setup.script_revision} (this faultline supports 1 to {SCRIPT_REVISION})"
         )
-    least, most = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
-    if not _ELECTION_US_MIN <= least <= most:
-        raise UsageError(f"invalid election timeout range: {least} to {most} µs")
+    lower, upper = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
+    if not _ELECTION_US_MIN <= lower <= upper:
+        raise UsageError(f"invalid election timeout range: {lower} to {upper} µs")
     for fault in setup.faults:
         if fault not in FAULTS:
             names = [*map(display_fault_kind, FAULTS)]
@@ -139,15 +139,15 @@ def check_setup(setup: Setup) -> None:
     check_bug_names(setup.mistakes)
 
 
-def build_policy(setup: Setup, around: SimEnvironment) -> Policy:
+def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
     """Build the node policy, with the Raft paper's timing and the injected bugs.
 
     Gossip runs at a tenth of a live lab's rate, unless the script has an expectation about suspected nodes.
     """
-    raft = RaftPolicy(snapshot_every=around.snapshot_every, snapshot_trailing=around.snapshot_trailing)
+    raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
-        least, most = setup.election_us
-        raft = msgspec.structs.replace(raft, heartbeat_us=least // 3, election_min_us=least, election_max_us=most)
+        lower, upper = setup.election_us
+        raft = msgspec.structs.replace(raft, heartbeat_us=lower // 3, election_min_us=lower, election_max_us=upper)
     if any(" suspected " in line for line in setup.script):
         return with_bugs(Policy(raft=raft), setup.mistakes)
     policy = Policy(

@@ -56,7 +56,7 @@ def shrink(failing: Outcome, runs_max: int = RUNS_MAX) -> Outcome:
     is_shrinking = True
     while is_shrinking and not search.over:
         before = _size(search.best)
-        for simplify in (_fewer_steps, _fewer_faults, _simpler_world, _fewer_clients):
+        for simplify in (_fewer_steps, _fewer_faults, _uniform_environment, _fewer_clients):
             simplify(search)
         is_shrinking = _size(search.best) < before
     _fewer_steps(search)
@@ -104,7 +104,7 @@ def _without_each(schedule: tuple[str, ...], size: int) -> Iterator[tuple[str, .
         yield schedule[:start] + schedule[start + size :]
 
 
-def _simpler_world(search: _Search) -> None:
+def _uniform_environment(search: _Search) -> None:
     if not search.best.setup.calm:
         search.keep_if_smaller(search.setup(calm=True))
 

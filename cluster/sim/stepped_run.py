@@ -81,12 +81,12 @@ class SteppedRun:
                 steps -= chunk
         except ViolationFound as found:
             self.violation = found.violation
-            broken = LightChanged(
+            violation_event = LightChanged(
                 world.now, found.violation.light, "violated", found.violation.evidence, 1, found.violation.detail
             )
-            world.checker.emit(broken)
+            world.checker.emit(violation_event)
             if world.turn_recorder is not None:
-                world.turn_recorder.add_event(broken)
+                world.turn_recorder.add_event(violation_event)
             self._end_run()
         finally:
             if world.turn_recorder is not None:

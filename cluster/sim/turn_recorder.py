@@ -47,20 +47,20 @@ class _RecordedNode:
 
 
 class TurnRecorder:
-    """Passes each completed record to the `hear` callback.
+    """Passes each completed record to the `on_record` callback.
 
     The run calls `begin_step` and `flush`. The world, hosts and links call the other methods.
     """
 
-    def __init__(self, hear: Callable[[Record], None]) -> None:
-        self._on_record = hear
+    def __init__(self, on_record: Callable[[Record], None]) -> None:
+        self._on_record = on_record
         self.times = array("q", (0,))  # the time of each step, in microseconds
         self._step = self._number = 0
         self._now: Micros = 0
         self._nodes: dict[NodeId, _RecordedNode] = {}
         self._process_states: dict[NodeId, str] = {}
         self._in_flight: dict[int, str] = {}  # message id -> kind
-        self._opened_message = 0  # the id of the queued input that a resumed node handles next
+        self._dequeued_input = 0  # the id of the queued input that a resumed node handles next
         # The input being handled. `_host` is None between inputs.
         self._host: Host | None = None
         self._input: ReplicaInput
@@ -121,15 +121,15 @@ class TurnRecorder:
     def begin_turn(self, host: Host, input: ReplicaInput) -> None:
         """Start recording a node's handling of one input."""
         self.flush()
-        known = self._nodes.setdefault(host.node, _RecordedNode())
+        recorded_node = self._nodes.setdefault(host.node, _RecordedNode())
         self._host = host
         self._input = input
         self._ahead_us = host.protocol_now() - self._now
-        self._trigger = self._opened_message or self._number
-        self._opened_message = 0
+        self._trigger = self._dequeued_input or self._number
+        self._dequeued_input = 0
         self._input_kind = self._in_flight.pop(self._trigger, "") or input_kind(input)
-        if known.epoch != host.epoch:
-            known.epoch = host.epoch
+        if recorded_node.epoch != host.epoch:
+            recorded_node.epoch = host.epoch
             self._input_kind = START
 
     def set_effects(self, effects: Sequence[Effect]) -> None:
@@ -142,7 +142,7 @@ class TurnRecorder:
 
     def open_unread_message(self, host: Host) -> None:
         """Note that the resumed `host` is about to handle its oldest queued input."""
-        self._opened_message = self._nodes[host.node].queued.popleft()
+        self._dequeued_input = self._nodes[host.node].queued.popleft()
 
     def lose_unread_messages(self, host: Host) -> None:
         """Record the queued messages of a crashed process as lost."""

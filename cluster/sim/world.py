@@ -56,6 +56,8 @@ class World:
     Attributes:
         heap: The event queue, with items (time, sequence number, callback, argument).
         order: The last sequence number. Increment it before every push. It also serves as the id of a message.
+        trace: The running hash of all node inputs. The debugger's trace is in `turn_recorder`.
+        leases: The active faults. A lease is a fault with an owner and an expiry time.
         script_run: The running user script, if there is one.
     """
 
@@ -64,8 +66,8 @@ class World:
     ) -> None:
         self.setup = setup
         self.turn_recorder = turn_recorder
-        around = sample_environment(setup)
-        self.policy = build_policy(setup, around)
+        environment = sample_environment(setup)
+        self.policy = build_policy(setup, environment)
         self.now: Micros = 0
         self.order = 0
         self.heap: list[tuple[Micros, int, Callable[[Any], None], Any]] = []
@@ -81,27 +83,29 @@ class World:
         self._tokens = 0
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
         self.leases = LeaseTable()
-        self._schedule = iter_schedule(setup, around)
-        self.hosts: dict[NodeId, Host] = {node: Host(self, node, around) for node in setup.members}
-        self._links = [self._link(a, b, around) for a in self.hosts.values() for b in self.hosts.values() if a is not b]
+        self._schedule = iter_schedule(setup, environment)
+        self.hosts: dict[NodeId, Host] = {node: Host(self, node, environment) for node in setup.members}
+        self._links = [
+            self._link(a, b, environment) for a in self.hosts.values() for b in self.hosts.values() if a is not b
+        ]
         self.clients = [
-            Client(self, number, around.think_us, lease_reads=around.lease_reads)
-            for number in range(1, around.clients + 1)
+            Client(self, number, environment.think_us, lease_reads=environment.lease_reads)
+            for number in range(1, environment.clients + 1)
         ]
         if self.script_run is not None and self.script_run.expects_writes:
             self.clients.append(SteadyWriter(self, len(self.clients) + 1))
         self.housekeeper = Housekeeper(self)
 
-    def _link(self, source: Host, target: Host, around: Any) -> Link:
-        link = source.links[target.node] = Link(self, source, target, around)
+    def _link(self, source: Host, target: Host, environment: Any) -> Link:
+        link = source.links[target.node] = Link(self, source, target, environment)
         return link
 
     # ---- time ---------------------------------------------------------------------------------------------------
 
-    def later(self, delay_us: Micros, act: Callable[[Any], None], argument: Any) -> None:
-        """Schedule `act(argument)` to run after `delay_us`."""
+    def later(self, delay_us: Micros, callback: Callable[[Any], None], argument: Any) -> None:
+        """Schedule `callback(argument)` to run after `delay_us`."""
         self.order += 1
-        heappush(self.heap, (self.now + delay_us, self.order, act, argument))
+        heappush(self.heap, (self.now + delay_us, self.order, callback, argument))
 
     def next_token(self) -> int:
         self._tokens += 1
@@ -115,9 +119,9 @@ class World:
         done = self.steps
         try:
             while done < limit and heap:
-                self.now, _, act, argument = pop(heap)
+                self.now, _, callback, argument = pop(heap)
                 done += 1
-                act(argument)
+                callback(argument)
         except InvariantViolation as error:
             raise ViolationFound(Violation(error.law, self.now, error.evidence)) from error
         except CorruptLog as error:
@@ -125,13 +129,13 @@ class World:
         finally:
             self.steps = done
 
-    def run_until(self, met: Callable[[], bool], steps_max: int) -> bool:
-        """Run until `met()` is true. Return False if it is still false after `steps_max` steps."""
+    def run_until(self, condition: Callable[[], bool], steps_max: int) -> bool:
+        """Run until `condition()` is true. Return False if it is still false after `steps_max` steps."""
         for _ in range(steps_max // 20):
-            if met():
+            if condition():
                 return True
             self.run(20)
-        return met()
+        return condition()
 
     # ---- startup ------------------------------------------------------------------------------------------------
 
@@ -193,9 +197,13 @@ class World:
 
     def applied_schedule(self) -> tuple[str, ...]:
         """Return the scheduled faults applied so far. They are regenerated from the setup, to save memory."""
-        again = iter_schedule(self.setup, sample_environment(self.setup))
+        schedule = iter_schedule(self.setup, sample_environment(self.setup))
         return tuple(
-            [format_timed_command(timed) for timed, played in zip(again, self.faults_applied, strict=False) if played]
+            [
+                format_timed_command(timed)
+                for timed, was_applied in zip(schedule, self.faults_applied, strict=False)
+                if was_applied
+            ]
         )
 
     def execute_command(self, command: Command) -> None:
@@ -268,6 +276,7 @@ class World:
         return nodes
 
     def _release(self, kind: type[model.Pause] | type[model.Crash], nodes: tuple[NodeId, ...], why: str) -> None:
+        """Remove `nodes` from all faults of one kind, and end the faults that have no targets left."""
         ended, narrowed = self.leases.release(kind, nodes)
         for lease in ended:
             self.checker.emit(self.record_event(FaultEnded(self.now, lease.id, why, lease.residue)))
@@ -276,21 +285,21 @@ class World:
         for lease in (*ended, *narrowed):
             self._apply_leases(lease)
 
-    def _execute(self, command: Command, seat: str = SCHEDULE_CLIENT) -> None:
+    def _execute(self, command: Command, client_name: str = SCHEDULE_CLIENT) -> None:
         roster = self.roster()
         resolved = command.resolved(roster)
         if isinstance(resolved, model.Fault):
-            self.start_fault(resolved, roster, seat)
+            self.start_fault(resolved, roster, client_name)
         elif isinstance(resolved, LeaderCommand):
             self.send_to_leader(roster.leader, resolved)
         else:
             self.trace.add((self.now, resolved.verb))
             raise UsageError(f"{display_command(command.verb)} is not a fault")
 
-    def start_fault(self, fault: model.Fault, roster: Roster, seat: str) -> Lease:
+    def start_fault(self, fault: model.Fault, roster: Roster, client_name: str) -> Lease:
         """Start a resolved fault. Raises `UsageError` if it would change nothing."""
         self.trace.add((self.now, fault.verb))
-        lease = self.leases.grant(fault, roster, "", seat, self.now)
+        lease = self.leases.grant(fault, roster, "", client_name, self.now)
         self._count_fault(fault)
         self.checker.check_event(self.record_event(_fault_began_event(lease)))
         if isinstance(fault, model.Crash):
@@ -306,9 +315,9 @@ class World:
         for lease in narrowed:
             self.checker.emit(_fault_began_event(lease, self.now))
 
-    def start_repetition(self, every: model.Every, roster: Roster, seat: str) -> Lease:
+    def start_repetition(self, every: model.Every, roster: Roster, client_name: str) -> Lease:
         """Grant the lease of an `every`. The script runs its command and ends it when it is due."""
-        lease = self.leases.grant(every, roster, "", seat, self.now)
+        lease = self.leases.grant(every, roster, "", client_name, self.now)
         self.checker.emit(self.record_event(_fault_began_event(lease)))
         return lease
 
@@ -329,20 +338,20 @@ class World:
         self.checker.counters.transfers += isinstance(command, model.Transfer)
 
     def _count_fault(self, command: model.Fault) -> None:
-        done = self.checker.counters
+        counters = self.checker.counters
         match command:
             case model.Crash(targets=targets):
-                done.crashes += sum(self.hosts[node].replica is not None for node in targets)
+                counters.crashes += sum(self.hosts[node].replica is not None for node in targets)
             case model.Pause():
-                done.pauses += 1
+                counters.pauses += 1
             case model.Cut() | model.CutShape() | model.Isolate():
-                done.cuts += 1
+                counters.cuts += 1
             case model.Disk():
-                done.disk_faults += 1
+                counters.disk_faults += 1
             case model.Skew() | model.Drift():
-                done.clock_faults += 1
+                counters.clock_faults += 1
             case _:
-                done.link_faults += 1
+                counters.link_faults += 1
 
     def _expire_lease(self, number: int) -> None:
         """End a lease at its deadline, unless it has already ended."""
@@ -378,14 +387,15 @@ class World:
                 host.resume()
 
     def _apply_plan(self) -> None:
+        """Apply the active link, clock and disk faults to the links and hosts."""
         plan = self.leases.plan()
         faults = {(fault.source, fault.target): fault for fault in plan.links}
         for link in self._links:
             link.fault = faults.get((link.source.node, link.target.node))
             link.cut = link.fault is not None and link.fault.cut
-        own = {fault.node: fault for fault in plan.nodes}
+        node_faults = {fault.node: fault for fault in plan.nodes}
         for host in self.hosts.values():
-            host.set_fault(own.get(host.node, NodeFault(host.node)))
+            host.set_fault(node_faults.get(host.node, NodeFault(host.node)))
         if self.checker.has_listener:
             self.checker.emit(PlanChanged(self.now, plan, partition_sides(plan, self.hosts)))
 
@@ -396,6 +406,7 @@ class World:
         return event
 
     def roster(self) -> Roster:
+        """Return the current node states, against which targets such as `leader` are resolved."""
         hosts = self.hosts.values()
         return Roster(
             nodes=self.setup.members,
@@ -440,10 +451,10 @@ def _fault_began_event(lease: Lease, changed_us: Micros = 0) -> FaultBegan:
     )
 
 
-def _combine_listeners(one: RunListener, other: RunListener | None) -> RunListener:
-    def hear(event: Event | HistoryLine) -> None:
-        one(event)
-        if other is not None:
-            other(event)
+def _combine_listeners(first: RunListener, second: RunListener | None) -> RunListener:
+    def notify_both(event: Event | HistoryLine) -> None:
+        first(event)
+        if second is not None:
+            second(event)
 
-    return hear
+    return notify_both

@@ -44,7 +44,7 @@ REJECTED_LINES_MAX = 20
 # Shrinking costs hundreds of runs, so only the first failures of each checker are shrunk.
 SHRUNK_PER_MONITOR = 1
 
-Chunk = tuple[Setup, int, int]
+Chunk = tuple[Setup, int, int]  # (template, first seed, last seed)
 # Runs chunks and yields their outcomes in order. `dask_engine` provides one for multiple machines.
 Engine = Callable[[Iterator[Chunk]], Iterator[list[Outcome]]]
 
@@ -66,8 +66,8 @@ class Totals(msgspec.Struct):
     gossip: int = 0
     virtual_us: Micros = 0
     wall_s: float = 0.0
-    violating: int = 0
-    unjudged: int = 0
+    violating: int = 0  # seeds with a violation
+    unjudged: int = 0  # seeds whose client history could not be fully checked
     exercised: RunCounters = msgspec.field(default_factory=RunCounters)
     failures: list[Failure] = msgspec.field(default_factory=list)
     trace_hash: str = ""
@@ -85,6 +85,7 @@ class Totals(msgspec.Struct):
         return "violated" if code is ExitCode.VIOLATION else "good"
 
     def derive_verdict(self) -> RunVerdict:
+        """Combine the violations, the unchecked histories and the script results into a verdict with an exit code."""
         unknown = ""
         if self.unjudged:
             unknown = f"the histories of {self.unjudged} seeds could not be fully checked"
@@ -94,9 +95,9 @@ class Totals(msgspec.Struct):
 
     @property
     def vacuous(self) -> bool:
-        """Whether no leader was elected or no write was acknowledged. With a script, a read counts as a write does."""
-        done = self.exercised
-        return not (done.leader_changes and (done.acked or (self.lines and done.reads)))
+        """Whether no leader was elected or no write was acknowledged. With a script, a successful read also counts."""
+        counters = self.exercised
+        return not (counters.leader_changes and (counters.acked or (self.lines and counters.reads)))
 
     def add(self, outcome: Outcome) -> None:
         self.seeds += 1
@@ -168,13 +169,13 @@ class PendingChunk(Protocol):
 
 
 def map_in_order(
-    chunks: Iterator[Chunk], give: Callable[[Chunk], PendingChunk], players: Callable[[], int]
+    chunks: Iterator[Chunk], submit: Callable[[Chunk], PendingChunk], worker_count: Callable[[], int]
 ) -> Iterator[list[Outcome]]:
-    """Submit chunks with `give`, a few ahead per worker, and yield their outcomes in submission order."""
+    """Submit chunks with `submit`, a few ahead per worker, and yield their outcomes in submission order."""
     pending: deque[PendingChunk] = deque()
     for chunk in chunks:
-        pending.append(give(chunk))
-        if len(pending) >= players() * _CHUNKS_AHEAD_PER_WORKER:
+        pending.append(submit(chunk))
+        if len(pending) >= worker_count() * _CHUNKS_AHEAD_PER_WORKER:
             yield pending.popleft().result()
     while pending:
         yield pending.popleft().result()
@@ -234,13 +235,13 @@ def _chunks(template: Setup, first: int, last: int) -> Iterator[Chunk]:
 
 def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
     """Shrink the first failures of each checker, in place."""
-    done: dict[str, int] = {}
+    failures_by_check: dict[str, int] = {}
     try:
         for at, failure in enumerate(totals.failures):
             assert failure.outcome.violation is not None
-            light = failure.outcome.violation.light
-            done[light] = done.get(light, 0) + 1
-            if done[light] <= SHRUNK_PER_MONITOR:
+            check = failure.outcome.violation.light
+            failures_by_check[check] = failures_by_check.get(check, 0) + 1
+            if failures_by_check[check] <= SHRUNK_PER_MONITOR:
                 totals.failures[at] = Failure(failure.outcome, shrink(failure.outcome, runs_max))
     except KeyboardInterrupt:
         totals.interrupted = True
@@ -248,7 +249,7 @@ def _shrink_first_failures(totals: Totals, runs_max: int) -> None:
 
 def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
     """Build the JSON report of a sweep. `repros` maps failing seeds to their repro files."""
-    done = totals.exercised
+    counters = totals.exercised
     wall_s = max(totals.wall_s, 1e-9)
     omitted = {
         "violations": totals.violating - len(totals.failures),
@@ -268,7 +269,7 @@ def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
         "wall_s": round(totals.wall_s, 3),
         "violating_seeds": totals.violating,
         "violations": [_violation(failure, repros) for failure in totals.failures],
-        "exercised": msgspec.structs.asdict(done),
+        "exercised": msgspec.structs.asdict(counters),
         "refused": dict(totals.refused.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.lines],
         "totals": {"violations": totals.violating, "refused": len(totals.refused)},
