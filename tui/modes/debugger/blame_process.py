@@ -32,12 +32,12 @@ class BlameWorker:
 
     def __init__(self) -> None:
         self._process: asyncio.subprocess.Process | None = None
-        self._is_searching = self._ended = False
+        self._is_searching = self._is_cancelled = False
 
     async def run(self, setup: Setup) -> Answer | None:
         """Run `blame` and return its answer, or None if canceled. Raise `UsageError` if there is nothing to blame."""
         self._is_searching = True
-        self._ended = False
+        self._is_cancelled = False
         try:
             return await self._answer_from_process(setup)
         finally:
@@ -46,30 +46,30 @@ class BlameWorker:
 
     async def _answer_from_process(self, setup: Setup) -> Answer | None:
         pipe = asyncio.subprocess.PIPE
-        words = (sys.executable, "-P", "-m", __name__, str(os.getpid()))
+        argv = (sys.executable, "-P", "-m", __name__, str(os.getpid()))
         process = self._process = await asyncio.create_subprocess_exec(
-            *words, stdin=pipe, stdout=pipe, stderr=asyncio.subprocess.DEVNULL
+            *argv, stdin=pipe, stdout=pipe, stderr=asyncio.subprocess.DEVNULL
         )
-        if self._ended:
+        if self._is_cancelled:
             process.kill()
         try:
-            written, _ = await process.communicate(msgspec.json.encode(setup))
+            stdout, _ = await process.communicate(msgspec.json.encode(setup))
         finally:
             if process.returncode is None:  # the dashboard is exiting
                 process.kill()
-        if self._ended:
+        if self._is_cancelled:
             return None
         if process.returncode:
             raise EnvironmentFailed(f"blame failed: its worker process exited with status {process.returncode}")
-        reply = msgspec.json.decode(written, type=_BlameReply)
+        reply = msgspec.json.decode(stdout, type=_BlameReply)
         if reply.answer is None:
             raise UsageError(reply.refused)
         return reply.answer
 
     def cancel(self) -> bool:
         """Cancel the search. Return whether one was running."""
-        if self._is_searching and not self._ended:
-            self._ended = True
+        if self._is_searching and not self._is_cancelled:
+            self._is_cancelled = True
             if self._process is not None and self._process.returncode is None:
                 self._process.kill()
         return self._is_searching

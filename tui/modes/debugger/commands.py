@@ -47,12 +47,12 @@ _WORDS_AFTER_VERB = {
 
 
 def completions(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tuple[str, ...]:
-    """Return the completions of `text`, including the lab's fault commands."""
+    """Return the completions of `text`, including the lab's fault commands. `living` is true for a live cluster."""
     verb, space, rest = text.partition(" ")
-    begun = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
+    matching_verbs = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
     name = debug_commands.command_name(text)
-    if begun or name not in USAGES:
-        return begun or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
+    if matching_verbs or name not in USAGES:
+        return matching_verbs or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
     return tuple(f"{verb} {word}" for word in _WORDS_AFTER_VERB.get(name, ()) if word.lower().startswith(rest.lower()))
 
 
@@ -63,8 +63,8 @@ def complete_pattern(text: str) -> tuple[str, ...]:
 
 def _verbs(living: bool) -> tuple[str, ...]:
     """Return the commands that a live or a simulated run supports."""
-    left_out = _UNSUPPORTED_LIVE if living else _LIVE_ONLY
-    return tuple(word for word in USAGES if word not in left_out)
+    unsupported = _UNSUPPORTED_LIVE if living else _LIVE_ONLY
+    return tuple(word for word in USAGES if word not in unsupported)
 
 
 def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
@@ -73,10 +73,10 @@ def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
     if not verb:
         return hints(f"{', '.join(_verbs(living))}, or a fault such as crash n3 for 1s")
     if verb not in USAGES:
-        found = [word for word in _verbs(living) if word.startswith(verb)]
+        matching_verbs = [word for word in _verbs(living) if word.startswith(verb)]
         fault = verb_at(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
-        return hints(", ".join(found)) if found else (*usage, *_error_in_line(text))
+        return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_error_in_line(text))
     return (*hints(USAGES[verb]), *(_error_in_line(text) if " " in text.strip() else ()))
 
 

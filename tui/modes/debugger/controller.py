@@ -217,9 +217,9 @@ class DebuggerController(Controller):
         return self._state.reason if self._view.asked else 0
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
-        """Select a step that has already run."""
-        there = selection.select_step(self._view.future, self._state, step, message)
-        self._store.act(r.StateChanged(replace(there, reason=self._kept_reason, hit=hit, hits=hits)))
+        """Select a step that has already run. For a search result, `hit` is its position among `hits` matches."""
+        state = selection.select_step(self._view.future, self._state, step, message)
+        self._store.act(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
         """Move the selection in the WHY pane if that is focused and not empty, else in the diagram."""
@@ -272,7 +272,7 @@ class DebuggerController(Controller):
         """Return the first step of the expanded fold that contains the selected row, or None."""
         row = selection.row(self._view, self._store.ui)
         folds = (fold for fold in self._view.future.rows if fold.kind == FOLD and fold.step in self._state.opened)
-        return next((fold.step for fold in folds if any(one is row for one in fold.inside)), None)
+        return next((fold.step for fold in folds if any(inner is row for inner in fold.inside)), None)
 
     def _go_by_message(self, by: int) -> None:
         """Select the next or previous message, moving to the adjacent row at the end of this one."""
@@ -281,21 +281,22 @@ class DebuggerController(Controller):
         row = selection.row(view, ui)
         if row is None:
             return
-        at = row.messages.index(selection.message(view, ui)) + by if row.messages else -1
-        if 0 <= at < len(row.messages):
-            self._select(message=row.messages[at])
+        position = row.messages.index(selection.message(view, ui)) + by if row.messages else -1
+        if 0 <= position < len(row.messages):
+            self._select(message=row.messages[position])
             return
-        place = selection.selected_index(view, ui) + by
-        if 0 <= place < len(self._rows):
-            other = self._rows[place].messages
-            self._select(row=place, message=(other[0] if by > 0 else other[-1]) if other else 0)
+        index = selection.selected_index(view, ui) + by
+        if 0 <= index < len(self._rows):
+            other = self._rows[index].messages
+            self._select(row=index, message=(other[0] if by > 0 else other[-1]) if other else 0)
 
     def _open(self) -> None:
+        """Handle enter: jump to the selected cause, expand a collapsed row, or zoom the MESSAGE pane."""
         view = self._view
         ui = self._store.ui
         row = selection.row(view, ui)
-        reads = self._dashboard.pane() == "reasons"
-        if reads and (view.asked or row is None or row.kind != FOLD):
+        why_focused = self._dashboard.pane() == "reasons"
+        if why_focused and (view.asked or row is None or row.kind != FOLD):
             if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM)
@@ -323,13 +324,14 @@ class DebuggerController(Controller):
     # ---- causes -------------------------------------------------------------------------------------------------
 
     def _to_cause(self) -> None:
+        """Select the direct cause of the selected row, or explain why there is none."""
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == FOLD:
-            led = related.effect_beyond_fold(self._view, self._store.ui)
-            if led is None:
+            cause = related.effect_beyond_fold(self._view, self._store.ui)
+            if cause is None:
                 self.show_notice("this row is collapsed: press enter to expand it, select a message, then press c")
             else:
-                self.go(led.step, led.message)
+                self.go(cause.step, cause.message)
             return
         older = related.cause(self._view, self._store.ui)
         if older is None:
@@ -338,12 +340,13 @@ class DebuggerController(Controller):
             self.go(older.step, older.message)
 
     def _to_effect(self) -> None:
+        """Select the first direct effect of the selected row, or explain why there is none."""
         view = self._view
         ui = self._store.ui
         row = selection.row(self._view, self._store.ui)
-        places = related.effects(view, ui) - {selection.selected_index(view, ui)}
-        if places:
-            self._select(row=min(places), message=0)
+        effect_rows = related.effects(view, ui) - {selection.selected_index(view, ui)}
+        if effect_rows:
+            self._select(row=min(effect_rows), message=0)
         elif row is not None and row.kind == FOLD:
             self.show_notice("this row is collapsed: press enter to expand it, select a message, then press e")
         elif row is not None and row.kind == FAULT:
@@ -353,14 +356,14 @@ class DebuggerController(Controller):
 
     def _ask_why(self) -> None:
         """Focus the WHY pane. If it is already focused, replace a command's output with the selected row's causes."""
-        future = self._view.future
+        branch = self._view.future
         row = selection.row(self._view, self._store.ui)
         if self._view.asked and self._dashboard.pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
             self.ask("why violation", read=True)
             return
-        elif future.violation and selection.step(self._view, self._store.ui) >= future.steps:
+        elif branch.violation and selection.step(self._view, self._store.ui) >= branch.steps:
             self.ask("why violation")
         else:
             self._run.clear_output()
@@ -383,24 +386,25 @@ class DebuggerController(Controller):
         self._dashboard.begin(self._run_command(line, read=read), COMMAND_TASK)
 
     async def _run_command(self, line: str, *, read: bool) -> None:
-        before = self._view.now
+        """Run a command, select its destination, and run the new branch if the command switched branches."""
+        previous_branch = self._view.now
         answer = self._view.answer
         try:
-            place = await self._run.ask(line, selection.step(self._view, self._store.ui))
+            destination = await self._run.ask(line, selection.step(self._view, self._store.ui))
         except FaultlineError as error:
             self.show_notice(str(error))
             return
-        if place is not None and place.newest:
+        if destination is not None and destination.newest:
             self._handlers["time-end"]()
-        elif place is not None:
-            self.go(place.step, place.message)
+        elif destination is not None:
+            self.go(destination.step, destination.message)
         if self._view.answer is not answer:
             self._store.act(r.StateChanged(replace(self._state, reason=0)))
             if read and self._view.asked:
                 self._focus_pane(WHY)
-        if place is not None and not self._view.asked and self._dashboard.pane() == "reasons":
+        if destination is not None and not self._view.asked and self._dashboard.pane() == "reasons":
             self._focus_pane(DIAGRAM)  # the command only moved the selection
-        if self._view.now != before:
+        if self._view.now != previous_branch:
             await self._run.play()
 
     def _toggle_freeze(self) -> None:
@@ -409,6 +413,7 @@ class DebuggerController(Controller):
             self.ask("continue")
 
     def _drop(self) -> None:
+        """Drop the selected message, or explain why that is not possible."""
         number = selection.message(self._view, self._store.ui)
         row = selection.row(self._view, self._store.ui)
         if row is not None and row.kind == "loss":
@@ -419,11 +424,12 @@ class DebuggerController(Controller):
             self.show_notice("no message in this row: select one with ↑ ↓, or expand a collapsed row with enter")
 
     def _compare(self) -> None:
+        """Open or close the side-by-side comparison of two branches."""
         other = self._view.other
         if other is None:
-            living = "a live cluster has no branches to compare"
+            live_notice = "a live cluster has no branches to compare"
             self.show_notice(
-                living
+                live_notice
                 if self._view.living
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )

@@ -89,6 +89,7 @@ class LabTimeline(DebugRun):
         return self._last_report_us is not None and self._lab().now_us - self._last_report_us < _SILENT_US
 
     def add_reports(self, reports: TraceBatch | BreakpointReached) -> None:
+        """Add a batch of trace reports from one node. The first batch starts the trace."""
         if not isinstance(reports, TraceBatch):
             return
         missed = reports.missed
@@ -128,13 +129,13 @@ class LabTimeline(DebugRun):
                 self._reader.run.settle(self._merged_us)
                 await asyncio.sleep(0)
             run = self._reader.run
-            shown = self.view.future
+            branch = self.view.future
             if view.closed:
                 run.settle(END_OF_TIME_US)
             if not self._is_shown():
                 return
-            if run.steps_available != shown.steps or run.trace is not shown.story:
-                self._update_view(**await asyncio.to_thread(self._draw_futures))
+            if run.steps_available != branch.steps or run.trace is not branch.story:
+                self._update_view(**await asyncio.to_thread(self._rebuild_branches))
             if (state := self._describe_state()) != self.view.source:
                 self._update_view(source=state)
 
@@ -146,12 +147,12 @@ class LabTimeline(DebugRun):
             return "lab frozen"
         return "lab running" if self.is_receiving or not self.has_messages else "tracing off"
 
-    def _draw_futures(self) -> dict[str, object]:
+    def _rebuild_branches(self) -> dict[str, object]:
         run = self._reader.run
         if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
             self._diagram = Diagram(run.trace)
-        future = build_branch(run, picture=self._diagram)
-        return {"futures": (replace(future, rows=_without_initial_starts(future.rows)),)}
+        branch = build_branch(run, picture=self._diagram)
+        return {"futures": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
     async def ask(self, line: str, step: int) -> Destination | None:
         """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
@@ -184,7 +185,8 @@ def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, .
     """Hide the process states that `_run_from` made up for running nodes, which would read as restarts."""
     initial = list(takewhile(lambda row: row.happenings and not row.at_us, rows))
     cleaned = (
-        replace(row, happenings=tuple(one for one in row.happenings if not is_first_start(one))) for row in initial
+        replace(row, happenings=tuple(event for event in row.happenings if not is_first_start(event)))
+        for row in initial
     )
     return (*(row for row in cleaned if row.happenings), *rows[len(initial) :])
 

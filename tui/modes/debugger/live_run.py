@@ -41,7 +41,7 @@ class LiveDebugRun:
         self._diagram = Diagram(debugger.run.trace)
         self.changed: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(source=STATUS_FROZEN, futures=(self._build_branch(),), living=True)
-        self.began = debugger.step
+        self.began = debugger.step  # initially selected step
 
     async def play(self) -> None:
         """Keep the diagram and the status up to date until canceled or until the cluster stops."""
@@ -86,15 +86,15 @@ class LiveDebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written, or when the lab is gone.
         """
-        asked = debug_commands.parse_command(line)
+        command = debug_commands.parse_command(line)
         debugger = self._debugger
         self._update_view(
-            busy=line, **({"ends": True, **NO_ANSWER} if isinstance(asked, _RESUMING_COMMANDS) else {"ends": False})
+            busy=line, **({"ends": True, **NO_ANSWER} if isinstance(command, _RESUMING_COMMANDS) else {"ends": False})
         )
         try:
             async with self._busy:
                 if not isinstance(
-                    asked, (*_RESUMING_COMMANDS, debug_commands.LabCommand, debug_commands.Undo, debug_commands.Drop)
+                    command, (*_RESUMING_COMMANDS, debug_commands.LabCommand, debug_commands.Undo, debug_commands.Drop)
                 ):
                     debugger.step = min(step, debugger.run.steps_available)
                 answer = await debugger.execute(line)
@@ -104,17 +104,17 @@ class LiveDebugRun:
         finally:
             self._update_view(busy="")
         newest = not debugger.held and answer.step >= debugger.run.steps_available
-        if isinstance(asked, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
+        if isinstance(command, _RESUMING_COMMANDS) and not newest:  # the diagram shows where the cluster stopped
             self._update_view(**NO_ANSWER)
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._update_view(
                 asked=line,
                 answer=answer.text,
-                reasons=answer.reasons if isinstance(asked, debug_commands.Why) else hits,
+                reasons=answer.reasons if isinstance(command, debug_commands.Why) else hits,
             )
         return (
             Destination(answer.step, next(iter(debugger.held), 0), newest)
-            if isinstance(asked, (*_RESUMING_COMMANDS, debug_commands.LabCommand))
+            if isinstance(command, (*_RESUMING_COMMANDS, debug_commands.LabCommand))
             else None
         )

@@ -40,39 +40,44 @@ class Destination(msgspec.Struct, frozen=True):
 
 
 class DebugRun:
-    """Advances a run and executes commands on it. Calls `changed(view)` after every change."""
+    """Advances a run and executes commands on it. Calls `changed(view)` after every change.
+
+    Args:
+        source: Description of the run, for the title bar.
+        said: A message to show as the initial output.
+    """
 
     def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, said: str = "") -> None:
         self._debugger = debugger
-        self._shown: dict[str, Branch] = {}
+        self._branches: dict[str, Branch] = {}
         self._debugger_lock = asyncio.Lock()
         self._blame = BlameWorker()
         self.changed: Callable[[DebugView], None] = lambda view: None
         self.view = DebugView(source=source, asked=source if said else "", answer=(said,) if said else ())
-        self.began = debugger.step
-        self._update_view(**self._draw_futures())
+        self.began = debugger.step  # initially selected step
+        self._update_view(**self._rebuild_branches())
 
     # ---- the run ------------------------------------------------------------------------------------------------
 
     async def play(self) -> None:
         """Run the current branch to its end. Call this again after switching branches."""
         run = self._debugger.run
-        shown = STEPS_BEFORE_FIRST_DRAWING
+        next_redraw_step = STEPS_BEFORE_FIRST_DRAWING
         while not run.over:
             async with self._debugger_lock:
                 run.advance_to(run.steps_available + STEPS_PER_SLICE)
-                if run.steps_available >= shown or run.over:
-                    shown = 2 * run.steps_available
-                    self._update_view(**await asyncio.to_thread(self._draw_futures))
+                if run.steps_available >= next_redraw_step or run.over:
+                    next_redraw_step = 2 * run.steps_available
+                    self._update_view(**await asyncio.to_thread(self._rebuild_branches))
             await asyncio.sleep(0)
 
-    def _draw_futures(self) -> dict[str, object]:
+    def _rebuild_branches(self) -> dict[str, object]:
         """Rebuild the changed branches and return the view fields to update. Slow for a long run."""
         for name, run in self._debugger.branches.items():
-            known = self._shown.get(name)
-            if known is None or known.steps != run.steps_available or known.over != run.over:
-                self._shown[name] = build_branch(run)
-        return {"futures": tuple(self._shown.values()), "now": self._debugger.run.name}
+            cached = self._branches.get(name)
+            if cached is None or cached.steps != run.steps_available or cached.over != run.over:
+                self._branches[name] = build_branch(run)
+        return {"futures": tuple(self._branches.values()), "now": self._debugger.run.name}
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
@@ -90,55 +95,59 @@ class DebugRun:
 
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
-        asked = debug_commands.parse_command(line)
-        self._update_view(busy=line, ends=isinstance(asked, debug_commands.Blame))
+        command = debug_commands.parse_command(line)
+        self._update_view(busy=line, ends=isinstance(command, debug_commands.Blame))
         try:
             async with self._debugger_lock:
-                found = None
-                if isinstance(asked, debug_commands.Blame) and isinstance(self._debugger, Debugger):
-                    found = await self._blame.run(self._debugger.run.setup)
-                    if found is None:
+                blame_answer = None
+                if isinstance(command, debug_commands.Blame) and isinstance(self._debugger, Debugger):
+                    blame_answer = await self._blame.run(self._debugger.run.setup)
+                    if blame_answer is None:
                         return None
-                went, answer = await asyncio.to_thread(self._destination_and_answer, line, asked, step, found)
-                self._update_view(**answer, **await asyncio.to_thread(self._draw_futures))
+                destination, answer = await asyncio.to_thread(
+                    self._destination_and_answer, line, command, step, blame_answer
+                )
+                self._update_view(**answer, **await asyncio.to_thread(self._rebuild_branches))
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:
             self._update_view(busy="")
-        return went
+        return destination
 
     def cancel_command(self) -> bool:
         """Cancel a running `blame`. Return whether there was one."""
         return self._blame.cancel()
 
     def _destination_and_answer(
-        self, line: str, asked: debug_commands.DebuggerCommand, step: int, found: Answer | None
+        self, line: str, command: debug_commands.DebuggerCommand, step: int, blame_answer: Answer | None
     ) -> tuple[Destination | None, dict[str, object]]:
-        """Execute a command and return its destination and view fields. `found` is a precomputed result, if any."""
+        """Execute a command and return its destination and view fields. `blame_answer` is a precomputed result."""
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
-        if isinstance(asked, debug_commands.GoTo) and asked.place.pattern is not None:
-            hit = next((hit for hit in debugger.run.hits(asked.place.pattern, step) if hit.step > step), None)
+        if isinstance(command, debug_commands.GoTo) and command.place.pattern is not None:
+            hit = next((hit for hit in debugger.run.hits(command.place.pattern, step) if hit.step > step), None)
             if hit is not None:
                 return Destination(hit.step, hit.message), {}
-        if isinstance(asked, debug_commands.Drop | debug_commands.DelayMessage) and asked.message:
-            debugger.answer(f"to m{asked.message}")  # just before its delivery
-        future = debugger.run.name
-        answer = debugger.answer(line) if found is None else replace(found, future=future)
-        if isinstance(asked, debug_commands.GoTo | debug_commands.Move | debug_commands.Continue):
+        if isinstance(command, debug_commands.Drop | debug_commands.DelayMessage) and command.message:
+            debugger.answer(f"to m{command.message}")  # just before its delivery
+        branch_name = debugger.run.name
+        answer = debugger.answer(line) if blame_answer is None else replace(blame_answer, future=branch_name)
+        if isinstance(command, debug_commands.GoTo | debug_commands.Move | debug_commands.Continue):
             number = (
-                asked.place.number if isinstance(asked, debug_commands.GoTo) and asked.place.kind == "message" else 0
+                command.place.number
+                if isinstance(command, debug_commands.GoTo) and command.place.kind == "message"
+                else 0
             )
             return Destination(answer.step + bool(number), number), {}
-        if answer.future != future:
-            next_step = answer.step + isinstance(asked, debug_commands.Drop | debug_commands.DelayMessage)
-            return Destination(next_step, getattr(asked, "message", 0)), NO_ANSWER
+        if answer.future != branch_name:
+            next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
+            return Destination(next_step, getattr(command, "message", 0)), NO_ANSWER
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
         output: dict[str, object] = {
             "asked": line,
             "answer": text,
-            "reasons": answer.reasons if isinstance(asked, debug_commands.Why) else hits,
+            "reasons": answer.reasons if isinstance(command, debug_commands.Why) else hits,
         }
         return Destination(answer.step) if answer.step != step else None, output
 
@@ -148,7 +157,7 @@ def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagra
 
     `held` lists the messages held at a breakpoint. `picture` is an earlier diagram of the same trace to extend.
     """
-    found = run.violation
+    violation = run.violation
     rows = (picture or Diagram(run.trace)).rows()
     rows += tuple(
         [
@@ -169,5 +178,5 @@ def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagra
         parent=run.parent,
         began=run.fork_step,
         deed=run.branch_command,
-        violation="" if found is None else violation_text(found.light, found.evidence),
+        violation="" if violation is None else violation_text(violation.light, violation.evidence),
     )

@@ -50,16 +50,16 @@ class TimeScreen(ModeScreen):
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, DebugView)
-        both = compared_branches(view, ui)
-        asked = bool(view.asked)
-        if (both is None) != (self._compared is None) or asked != self.has_class("-answers"):
+        branches = compared_branches(view, ui)
+        has_output = bool(view.asked)
+        if (branches is None) != (self._compared is None) or has_output != self.has_class("-answers"):
             self._layout_key = ()
-        self._compared = both
-        self._shows_output = asked and not view.reasons
+        self._compared = branches
+        self._shows_output = has_output and not view.reasons
         self._why_focused = ui.pane == WHY
-        self._why_has_entries = asked or bool(why_entries(view, ui))
-        self.set_class(both is not None, "-compares")
-        self.set_class(asked, "-answers")
+        self._why_has_entries = has_output or bool(why_entries(view, ui))
+        self.set_class(branches is not None, "-compares")
+        self.set_class(has_output, "-answers")
         return super().repaint(view, ui, position)
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:

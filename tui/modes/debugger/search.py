@@ -32,7 +32,7 @@ class SearchController:
 
     def __init__(self, store: Store, moves: Navigator) -> None:
         self._store = store
-        self._moves = moves
+        self._navigator = moves
         self._queued: tuple[bool, ...] = ()  # the `inclusive` flag of each queued jump
         self._canceled: tuple[bool, ...] = ()  # jumps canceled by the current key; `jump_to_match` queues them again
 
@@ -70,53 +70,59 @@ class SearchController:
         """Make the queued jumps whose matches exist. Call this whenever the run advances."""
         queued = self._queued
         self._queued = ()
-        for place, inclusive in enumerate(queued):
+        for index, inclusive in enumerate(queued):
             if not self._go_to(1, inclusive=inclusive):
                 view = self._store.get(DebugView)
-                self._queued = queued[place:] if not view.future.over and not view.living else ()
+                self._queued = queued[index:] if not view.future.over and not view.living else ()
                 return
 
     def _go_to(self, by: int, *, inclusive: bool = False) -> bool:
         """Jump to the adjacent match and return True, or show a notice and return False."""
         view = self._store.get(DebugView)
         text = self._store.ui.filter
-        moment = selection.debugger_state(self._store.ui)
-        here = selection.step(view, self._store.ui)
+        state = selection.debugger_state(self._store.ui)
+        selected_step = selection.step(view, self._store.ui)
         try:
-            found = (
+            targets = (
                 [(hit.step, hit.message) for hit in matches.find_matches(view.future, text)]
                 if text
                 else self._elections_and_faults()
             )
         except UsageError as error:
             self._store.act(r.FilterChanged(""))
-            self._moves.show_notice(str(error))
+            self._navigator.show_notice(str(error))
             return False
-        found = list(dict.fromkeys(found))
-        hit_number = moment.hit  # a step can have several matches
+        targets = list(dict.fromkeys(targets))
+        hit_number = state.hit  # a step can have several matches
         if hit_number and not inclusive:
-            beyond = found[hit_number:] if by > 0 else found[: hit_number - 1]
+            beyond = targets[hit_number:] if by > 0 else targets[: hit_number - 1]
         else:
-            beyond = [place for place in found if (place[0] >= here + (not inclusive) if by > 0 else place[0] < here)]
+            beyond = [
+                target
+                for target in targets
+                if (target[0] >= selected_step + (not inclusive) if by > 0 else target[0] < selected_step)
+            ]
         if beyond:
-            place = beyond[0 if by > 0 else -1]
-            self._moves.show_notice("")
-            self._moves.go(*place, hit=found.index(place) + 1 if text else 0, hits=len(found))
+            target = beyond[0 if by > 0 else -1]
+            self._navigator.show_notice("")
+            self._navigator.go(*target, hit=targets.index(target) + 1 if text else 0, hits=len(targets))
             return True
-        what = f"match for '{text}'" if text else "election or fault"
+        subject = f"match for '{text}'" if text else "election or fault"
         yet = ""
         if by > 0 and not view.future.over:
             yet = " yet" if view.living else " yet: the simulation is still running"
-        self._moves.show_notice(f"no {what} {'after' if by > 0 else 'before'} this step{yet}")
+        self._navigator.show_notice(f"no {subject} {'after' if by > 0 else 'before'} this step{yet}")
         return False
 
     def _elections_and_faults(self) -> list[tuple[int, int]]:
         """Return the step and message number of every leader election and fault."""
-        found = []
+        targets = []
         for row in self._store.get(DebugView).future.rows:
-            leads = [turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"]
+            elections = [
+                turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"
+            ]
             if row.kind == FAULT and not all(map(is_first_start, row.happenings)):
-                found.append((row.step, 0))
-            elif leads:
-                found.append((leads[0].step, leads[0].trigger if row.messages else 0))
-        return found
+                targets.append((row.step, 0))
+            elif elections:
+                targets.append((elections[0].step, elections[0].trigger if row.messages else 0))
+        return targets

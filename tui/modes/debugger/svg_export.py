@@ -29,12 +29,14 @@ _LINE_HEIGHT = 18.0
 _MARGIN = 12.0
 
 
-def export_svg(story: RunTrace, first: int, last: int) -> Export:
+def export_svg(trace: RunTrace, first: int, last: int) -> Export:
     """Export steps `first` to `last` as SVG. Rows beyond `ROWS_MAX` are omitted and counted in the last line."""
-    found = rows_between(build_rows(story), first, last)
-    nodes = tuple(sorted_by_number({turn.node for turn in story.turns}))
-    lines = render_all_rows(Branch(name="a", story=story, nodes=nodes, rows=tuple(found[:ROWS_MAX]), steps=last), WIDTH)
-    omitted = max(0, len(found) - ROWS_MAX)
+    diagram_rows = rows_between(build_rows(trace), first, last)
+    nodes = tuple(sorted_by_number({turn.node for turn in trace.turns}))
+    lines = render_all_rows(
+        Branch(name="a", story=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last), WIDTH
+    )
+    omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:
         lines.append(((f"… and {omitted:,} more rows: use 'from' and 'to' to select fewer steps", "dim"),))
     return Export(_document(lines, ThemeStyles(THEMES[0])), rows_omitted=omitted)

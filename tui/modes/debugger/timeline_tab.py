@@ -59,6 +59,7 @@ class TimelineTab:
         self._is_opening = False
 
     def open(self) -> None:
+        """Show the timeline of the lab or replay, or report why there is none."""
         if self._is_opening:
             self._dashboard.say(LOADING)
         elif isinstance(self._session, Playback):
@@ -136,6 +137,7 @@ class TimelineTab:
         return False
 
     def _start_trace(self, session: TracedSession) -> LabTimeline:
+        """Create the lab's trace, subscribe it to events and message reports, and attach it to the debugger."""
         store = self._store
         trace = self._trace = LabTimeline(lambda: store.view, lambda: store.ui.screen == "time", self._lab.ask)
         store.act(r.StateChanged(DebuggerState(source="lab")))
@@ -143,10 +145,10 @@ class TimelineTab:
         update_screen = trace.changed
 
         def changed(view: DebugView) -> None:
-            moment = self._moment_after(view)
+            state = self._selection_after(view)
             update_screen(view)
-            if moment != store.ui.of(DebuggerState):
-                store.act(r.StateChanged(moment))
+            if state != store.ui.of(DebuggerState):
+                store.act(r.StateChanged(state))
 
         trace.changed = changed
         store.listen_to_events(trace.add_events)
@@ -154,19 +156,19 @@ class TimelineTab:
         self._dashboard.begin(trace.play(), "timeline")
         return trace
 
-    def _moment_after(self, new: DebugView) -> DebuggerState:
+    def _selection_after(self, new: DebugView) -> DebuggerState:
         """Return the selection after a redraw: the newest row if that was selected, else the same step as before."""
         old = self._store.get(DebugView)
         ui = self._store.ui
-        moment = selection.debugger_state(ui)
+        state = selection.debugger_state(ui)
         if new.future is old.future:
-            return moment
+            return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
-        if at_end and not (ui.zoom or new.asked or new.busy or moment.hit):
+        if at_end and not (ui.zoom or new.asked or new.busy or state.hit):
             return replace(
-                moment, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.future.steps
+                state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.future.steps
             )
         if new.future.story is not old.future.story:
             step = min(selection.step(old, ui), new.future.steps)
-            return selection.select_step(new.future, replace(moment, opened=(), hit=0), step)
-        return moment
+            return selection.select_step(new.future, replace(state, opened=(), hit=0), step)
+        return state

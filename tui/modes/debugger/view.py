@@ -21,6 +21,8 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         name: "a" for the original run.
+        story: The trace of the branch.
+        rows: The rows of its sequence diagram.
         steps: Number of steps run so far.
         at_us: Returns the time of a step.
         over: Whether the branch has run to its end.
@@ -49,6 +51,7 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         source: Description of the run, for the title bar.
+        futures: The branches.
         now: Name of the current branch.
         asked: The last command.
         answer: Its output.
@@ -68,16 +71,20 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     @property
     def future(self) -> Branch:
+        """The current branch."""
         return self.named(self.now) or self.futures[0]
 
     def named(self, name: str) -> Branch | None:
-        return next((future for future in self.futures if future.name == name), None)
+        """Return the branch called `name`, or None."""
+        return next((branch for branch in self.futures if branch.name == name), None)
 
     @property
     def other(self) -> Branch | None:
         """The branch to compare with: the parent, else the newest other branch."""
-        now = self.future
-        return self.named(now.parent) or next((future for future in reversed(self.futures) if future is not now), None)
+        current = self.future
+        return self.named(current.parent) or next(
+            (branch for branch in reversed(self.futures) if branch is not current), None
+        )
 
 
 NO_RUN = DebugView()

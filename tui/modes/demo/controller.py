@@ -1,5 +1,7 @@
 """The demo controller: steps through the presentation and manages its runs.
 
+Each incident has a pair of runs, one per side: "broken" and "canonical" (the fixed variant).
+
 Invariants:
 - Both runs of an incident are set up while its question is shown. Each workload starts at its own step.
 - Going back shows an earlier step without affecting a run. Shortcuts that discard a run are capital letters.
@@ -36,12 +38,12 @@ LONG_S = 60  # longest run to show live; a busy machine scales up all of a run's
 class Runs(IncidentViewOwner, Protocol):
     """The part of `IncidentRuns` that the demo uses."""
 
-    def turn_to(self, slug: str) -> None: ...
+    def turn_to(self, slug: str) -> None: ...  # select an incident
     async def run(self, slug: str, sides: tuple[str, ...], *, waits: bool = False) -> None: ...
     async def end(self) -> None: ...
     async def recorded(self, slug: str) -> tuple[Path, Path]: ...
-    def go(self, side: str) -> None: ...
-    def stand(self, *, still: bool) -> None: ...
+    def go(self, side: str) -> None: ...  # start a side's workload
+    def stand(self, *, still: bool) -> None: ...  # freeze or resume the runs
 
 
 class DemoController(Controller):
@@ -107,18 +109,18 @@ class DemoController(Controller):
 
     def replace_failing_run(self) -> None:
         """Fall back to a recording if the current run is slow, late or has an unexpected verdict."""
-        why = self._why_run_fails()
-        if why and self._pair_replaced != self._pairs_requested:
+        reason = self._why_run_fails()
+        if reason and self._pair_replaced != self._pairs_requested:
             self._pair_replaced = self._pairs_requested
-            self._dashboard.begin(self._replace_by_recording(why), "recorded")
+            self._dashboard.begin(self._replace_by_recording(reason), "recorded")
 
     def _why_run_fails(self) -> str:
         """Return the problem with a run whose step has been reached, or "" if there is none."""
         view = self._store.get(IncidentView)
         if view.card is None or view.card.slug != self._demo.slug:
             return ""
-        if (about_s := view.expected_s.get("broken", 0.0)) > LONG_S and self._demo.step == DemoState.STEPS[0]:
-            return f"the run would take {about_s:.0f} s on this busy machine"
+        if (expected_s := view.expected_s.get("broken", 0.0)) > LONG_S and self._demo.step == DemoState.STEPS[0]:
+            return f"the run would take {expected_s:.0f} s on this busy machine"
         late = False
         for side in self._sides_so_far():
             run = view.runs.get(side)
@@ -133,12 +135,12 @@ class DemoController(Controller):
     def _sides_so_far(self) -> list[str]:
         return [side for side in DemoState.STEPS[: DemoState.STEPS.index(self._demo.step) + 1] if side in SIDES]
 
-    async def _replace_by_recording(self, why: str) -> None:
+    async def _replace_by_recording(self, reason: str) -> None:
         try:
             pair = await self._runs.recorded(self._demo.slug)
         except UsageError:
             return  # no recording; the narrator already reports the result and how to retry
-        self._dashboard.say(f"{why}: showing a recording instead")
+        self._dashboard.say(f"{reason}: showing a recording instead")
         self._pairs_requested += 1
         self._pair_replaced = self._pairs_requested
         await self._play_if_latest(pair, self._pairs_requested)
@@ -152,9 +154,9 @@ class DemoController(Controller):
             self._step(1)
 
     def _step(self, by: int) -> None:
-        place = DemoState.STEPS.index(self._demo.step) + by
-        if place >= 0:
-            self._set_state(replace(self._demo, step=DemoState.STEPS[place]))
+        index = DemoState.STEPS.index(self._demo.step) + by
+        if index >= 0:
+            self._set_state(replace(self._demo, step=DemoState.STEPS[index]))
             if by > 0 and self._demo.step in SIDES:
                 self._start_side(self._demo.step)
 

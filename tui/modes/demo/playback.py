@@ -29,14 +29,14 @@ class IncidentViewOwner(Protocol):
 
     view: IncidentView
 
-    def know(self, view: IncidentView) -> None: ...
+    def know(self, view: IncidentView) -> None: ...  # replace and publish the view
 
 
 class PairPlayback:
     """Replays a broken and a fixed run. `go(side)` starts one of them; `end()` stops playback and resets both."""
 
-    def __init__(self, known: IncidentViewOwner) -> None:
-        self._view_owner = known
+    def __init__(self, view_owner: IncidentViewOwner) -> None:
+        self._view_owner = view_owner
         self._started = {side: asyncio.Event() for side in SIDES}
         self._cancel_scope: asyncio.Timeout | None = None  # expires to cancel the current playback
         self._is_paused = False
@@ -67,7 +67,7 @@ class PairPlayback:
         finally:
             self._cancel_scope = None
 
-    async def _play(self, slug: str, pair: tuple[Path, Path], told: Collection[str], pace: float) -> None:
+    async def _play(self, slug: str, pair: tuple[Path, Path], presented: Collection[str], pace: float) -> None:
         # Imported lazily: few demos need playback, and it would delay the first frame.
         from scenarios.catalog import load
         from scenarios.watch.description import load_updates
@@ -82,16 +82,17 @@ class PairPlayback:
         runs = {
             side: fold_all(RunView(), playback.advance_to(playback.went_ns - 1)) for side, playback in sides.items()
         }
-        ours = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
+        session_dirs = self._view_owner.view.ours - {str(run_dir) for run_dir in pair}
         waiting = {side: replace(run, phase="waiting") for side, run in runs.items()}
         self._view_owner.know(
-            with_differences(replace(self._view_owner.view, runs=waiting, ours=ours, chosen={}, by_hand=()))
+            with_differences(replace(self._view_owner.view, runs=waiting, ours=session_dirs, chosen={}, by_hand=()))
         )
         async with asyncio.TaskGroup() as tasks:
             for side in SIDES:
-                tasks.create_task(self._play_side(side, sides[side], runs[side], 0.0 if side in told else pace))
+                tasks.create_task(self._play_side(side, sides[side], runs[side], 0.0 if side in presented else pace))
 
     async def _play_side(self, side: str, playback: Playback, run: RunView, pace: float) -> None:
+        """Replay one run at time scale `pace` once it is started, or all at once if `pace` is 0."""
         if pace:
             await self._started[side].wait()
         from scenarios.watch.fold import fold_all

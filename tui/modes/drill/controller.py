@@ -66,7 +66,7 @@ class DrillController(Controller):
         dashboard = context.dashboard
         self._drill = drill
         drill.changed = self._on_view_changed
-        self._reading = 0  # number of the older batch whose log was last requested
+        self._requested_batch = 0  # number of the older batch whose log was last requested
         self._line = CommandLine(
             store,
             dashboard,
@@ -133,10 +133,15 @@ class DrillController(Controller):
         if len(view.pages) > len(self._view.pages) and view.taken_s is None:
             self._dashboard.bell()
         self._store.publish(view)
-        held = view.shown_batch(self._state.batch) if self._state.batch else None
-        if held is not None and held.state != "work" and not held.seen.lines and self._reading != held.number:
-            self._reading = held.number
-            self._dashboard.begin(self._drill.read(held.number), "read")
+        batch = view.shown_batch(self._state.batch) if self._state.batch else None
+        if (
+            batch is not None
+            and batch.state != "work"
+            and not batch.seen.lines
+            and self._requested_batch != batch.number
+        ):
+            self._requested_batch = batch.number
+            self._dashboard.begin(self._drill.read(batch.number), "read")
 
     def enter(self) -> None:
         """Start a drill."""
@@ -182,9 +187,9 @@ class DrillController(Controller):
             self._scroll(by)
         elif self._dashboard.pane() == "log":
             count = len(log.lines(self._view, store.ui))
-            place = max(0, log.selected_index(self._view, store.ui) + by)
-            self._stay_at_batch()
-            self._update_state(row=-1 if place >= count - 1 else place)
+            index = max(0, log.selected_index(self._view, store.ui) + by)
+            self._keep_current_batch()
+            self._update_state(row=-1 if index >= count - 1 else index)
         elif names := self._names():
             at = (
                 changes.selected_index(self._view, store.ui)
@@ -215,14 +220,14 @@ class DrillController(Controller):
         ui = self._store.ui
         match self._dashboard.pane():
             case "figures":
-                return [figure.name for figure in metrics.sorted_metrics(view)]
+                return [metric.name for metric in metrics.sorted_metrics(view)]
             case "processes":
-                return [one.name for one in processes.processes(view, ui)]
+                return [process.name for process in processes.processes(view, ui)]
             case "changes":
                 return changes.names(view)
         return []
 
-    def _stay_at_batch(self) -> None:
+    def _keep_current_batch(self) -> None:
         """Keep showing the current batch when the next one starts, until the user presses escape."""
         batch = self._view.shown_batch(self._state.batch)
         if batch is not None:
@@ -244,14 +249,14 @@ class DrillController(Controller):
     def _show_other_batch(self, by: int) -> None:
         """Show the previous or next batch, and load its log."""
         numbers = [*dict.fromkeys(batch.number for batch in self._view.batches)]
-        now = self._view.shown_batch(self._state.batch)
-        if now is None:
+        shown = self._view.shown_batch(self._state.batch)
+        if shown is None:
             return
-        place = min(max(0, numbers.index(now.number) + by), len(numbers) - 1)
-        newest = place == len(numbers) - 1
-        self._update_state(batch=0 if newest and by > 0 else numbers[place], row=-1)
+        index = min(max(0, numbers.index(shown.number) + by), len(numbers) - 1)
+        newest = index == len(numbers) - 1
+        self._update_state(batch=0 if newest and by > 0 else numbers[index], row=-1)
         if not newest:
-            self._dashboard.begin(self._drill.read(numbers[place]), "read")
+            self._dashboard.begin(self._drill.read(numbers[index]), "read")
 
     def _show_log(self, text: str = "", process: str = "") -> None:
         self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
@@ -263,7 +268,7 @@ class DrillController(Controller):
         view = self._view
         ui = self._store.ui
         names = self._names()
-        self._stay_at_batch()
+        self._keep_current_batch()
         match self._dashboard.pane():
             case "figures" if names:
                 self._show_log(names[selected_name_index(ui, names)])
@@ -303,31 +308,32 @@ class DrillController(Controller):
 
     # ---- dialogs ----------------------------------------------------------------------------------------------------
 
-    def _open_dialog(self, what: str) -> None:
+    def _open_dialog(self, dialog: str) -> None:
+        """Open the "diagnose", "act" (mitigate), "hint" or "over" (resolve) dialog."""
         view = self._view
         pane = self._store.ui.pane
-        if what in ("hint", "over") and not view.pages:
+        if dialog in ("hint", "over") and not view.pages:
             self._dashboard.say("you have not been paged yet")
             return
-        chosen = (view.diagnosed or 0) if what == "diagnose" else 0
+        chosen = (view.diagnosed or 0) if dialog == "diagnose" else 0
         self._store.act(r.PaneChosen(1, to=1))
-        self._update_state(asks=what, pane=pane)
+        self._update_state(asks=dialog, pane=pane)
         self._select_option(chosen)
 
-    def _select_option(self, place: int) -> None:
+    def _select_option(self, index: int) -> None:
         """Select a line of the open dialog. For a setting, preselect its current value."""
         view = self._view
-        asks = self._state.asks
-        count = {"diagnose": len(view.answers), "act": len(view.levers)}.get(asks, 1)
-        place = min(max(0, place), max(0, count - 1))
-        self._update_state(chosen=place, value=view.levers[place].now if asks == "act" and view.levers else "")
+        dialog = self._state.asks
+        count = {"diagnose": len(view.answers), "act": len(view.levers)}.get(dialog, 1)
+        index = min(max(0, index), max(0, count - 1))
+        self._update_state(chosen=index, value=view.levers[index].now if dialog == "act" and view.levers else "")
 
     def _cycle_value(self, by: int) -> None:
-        levers = self._view.levers
-        if self._state.asks == "act" and levers:
-            values = levers[self._state.chosen].values
-            place = values.index(self._state.value) if self._state.value in values else 0
-            self._update_state(value=values[(place + by) % len(values)])
+        settings = self._view.levers
+        if self._state.asks == "act" and settings:
+            values = settings[self._state.chosen].values
+            index = values.index(self._state.value) if self._state.value in values else 0
+            self._update_state(value=values[(index + by) % len(values)])
 
     def _submit_dialog(self, *, stay: bool = False) -> None:
         """Submit the dialog's selection, and close the dialog unless `stay` is set."""

@@ -18,6 +18,7 @@ def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
         state = DrillState()
     known = {batch.number for batch in drill.batches}
     batch_running = any(batch.state == "work" for batch in drill.batches)
+    # For each action, whether it is unavailable. "take" is acknowledge, "over" is resolve and "act" is mitigate.
     idle = {
         "take": not drill.pages or drill.taken_s is not None,
         "over": not drill.pages or drill.measuring,

@@ -67,11 +67,11 @@ class DrillRun:
         self._options = options
         self._task: asyncio.Task[None] | None = None  # the task that runs `play`
         self._plan = self._new_plan()
-        self._shift = self._new_shift()
+        self._session = self._new_session()
         self._began_s = time.monotonic()
         self._older_batch: Batch | None = None
         self._failure = ""
-        self._file: Path | None = None  # checkpoint of the unfinished drill
+        self._checkpoint_file: Path | None = None  # checkpoint of the unfinished drill
         self._ended = asyncio.Event()
         self.changed: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
@@ -82,14 +82,14 @@ class DrillRun:
             return self._options.taken_up.log.plan
         return plan_drill(self._options.card, self._options.seed, self._options.level, self._options.batches)
 
-    def _new_shift(self) -> DrillSession:
+    def _new_session(self) -> DrillSession:
         options = self._options
-        shift = create_session(
+        session = create_session(
             options.card, self._plan, (), options.runs, options.scale, options.backends, lambda text: None
         )
-        shift.interactive = True
-        shift.required_scale = partial(measure_uncapped_scale, options.card.scenario.core_share)
-        return shift
+        session.interactive = True
+        session.required_scale = partial(measure_uncapped_scale, options.card.scenario.core_share)
+        return session
 
     # ---- lifecycle --------------------------------------------------------------------------------------------------
 
@@ -109,23 +109,23 @@ class DrillRun:
             self._failure = ""
         self._task = asyncio.current_task()
         self._ended.clear()
-        self._shift = self._new_shift()
+        self._session = self._new_session()
         self._began_s = time.monotonic()
         self.view = NO_DRILL
         options = self._options
         try:
             if options.taken_up is not None:
-                await asyncio.to_thread(self._shift.resume, options.taken_up)
+                await asyncio.to_thread(self._session.resume, options.taken_up)
                 self._began_s -= options.taken_up.log.lasted_s
             with checkpointing(
-                options.kept, self._shift, options.card, blind=options.blind, before=options.taken_up
-            ) as self._file:
-                async with serve_drill(self._shift, options.card, self._plan) as seats:
-                    log = await self._play_shift()
-                    seats.end(f"drill finished; root cause: {self._plan.right}")
+                options.kept, self._session, options.card, blind=options.blind, before=options.taken_up
+            ) as self._checkpoint_file:
+                async with serve_drill(self._session, options.card, self._plan) as server:
+                    log = await self._run_session()
+                    server.end(f"drill finished; root cause: {self._plan.right}")
         except* FaultlineError as errors:
             self._failure = str(_first_error(errors))
-            self._file = None
+            self._checkpoint_file = None
         else:
             self.last = await asyncio.to_thread(score_and_save, log, options.card, options.kept, blind=options.blind)
             self.view = replace(self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last))
@@ -141,12 +141,12 @@ class DrillRun:
         measured = load_effects(self._options.effects, slug, warnings.append) if slug != LAB else None
         return replace(build_debrief(drill, self._options.card, measured), warnings=tuple(warnings))
 
-    async def _play_shift(self) -> DrillLog:
+    async def _run_session(self) -> DrillLog:
         """Run the drill session while updating the view periodically."""
         async with asyncio.TaskGroup() as tasks:
             reporter = tasks.create_task(self._report_progress())
             try:
-                return await self._shift.run()
+                return await self._session.run()
             finally:
                 reporter.cancel()
 
@@ -161,8 +161,8 @@ class DrillRun:
             if not self._task.cancelling():  # the dashboard may have done so
                 self._task.cancel()
             await self._ended.wait()
-        if self._file is not None and not rests:
-            self._file.unlink(missing_ok=True)
+        if self._checkpoint_file is not None and not rests:
+            self._checkpoint_file.unlink(missing_ok=True)
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
@@ -170,23 +170,25 @@ class DrillRun:
         """Execute a `drill --lines` action and return its effect, if known. Raise `UsageError` if it is rejected."""
         if self._ended.is_set():
             raise UsageError("the drill has ended")
-        result = self._shift.perform(parse_action(line, self._options.card, self._plan.choices))
+        result = self._session.perform(parse_action(line, self._options.card, self._plan.choices))
         self._update_view()
         return result
 
     def offers(self, text: str) -> tuple[str, ...]:
-        processes = dict.fromkeys(file.partition("/")[2] for file in self._shift.log_files)
-        return complete_line(text, self._options.card, self._plan, tuple(processes), self._shift.log_files)
+        """Return the completions of a partly typed command."""
+        processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
+        return complete_line(text, self._options.card, self._plan, tuple(processes), self._session.log_files)
 
     def explained(self, text: str) -> tuple[str, ...]:
+        """Return the help lines for a partly typed command."""
         return explain_line(text, self._options.card, self._plan)
 
     async def read(self, batch: int) -> None:
         """Load the log of an older batch from its files."""
-        played = next((one for one in reversed(self._shift.batches) if one.number == batch), None)
-        if played is not None:
-            seen = await asyncio.to_thread(self._shift.load_observation, played)
-            self._older_batch = replace(_batch_view(played), seen=seen)
+        result = next((result for result in reversed(self._session.batches) if result.number == batch), None)
+        if result is not None:
+            seen = await asyncio.to_thread(self._session.load_observation, result)
+            self._older_batch = replace(_batch_view(result), seen=seen)
             self._update_view()
 
     def write_post_mortem(self) -> str:
@@ -208,76 +210,89 @@ class DrillRun:
         self.changed(self.view)
 
     def _current_view(self) -> DrillView:
-        shift = self._shift
-        card = self._options.card
+        """Build the console's view from the session's current state."""
+        session = self._session
+        spec = self._options.card
         now_s = time.monotonic() - self._began_s
-        beat_s = LEVELS[self._plan.level].beat_s * self._options.scale
-        last = {done.deed.verb: done.deed.what for done in shift.actions}
-        levers = (toggle for toggle in card.toggle if not toggle.staged)
-        struck = [batch for batch in shift.batches if batch.struck and not batch.invalid]
+        interval_s = LEVELS[self._plan.level].beat_s * self._options.scale
+        last = {action.deed.verb: action.deed.what for action in session.actions}
+        changeable = (setting for setting in spec.toggle if not setting.staged)
+        affected = [batch for batch in session.batches if batch.struck and not batch.invalid]
         return DrillView(
-            task=card.seed.task,
+            task=spec.seed.task,
             level=self._plan.level,
-            beat_s=beat_s,
+            beat_s=interval_s,
             batches_max=len(self._plan.batches),
             now_s=now_s,
-            next_s=max(0.0, shift.batch_began_s + beat_s - time.monotonic()),
+            next_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
             batches=self._batches(),
             earlier=self._older_batch,
-            pages=tuple(Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in shift.alerts),
+            pages=tuple(
+                Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in session.alerts
+            ),
             hints=self._hints(),
             hint_costs=HINT_COST,
-            held=shift.held,
-            taken_s=next((done.at_s for done in shift.actions if done.deed.verb == "take"), None),
+            held=session.held,
+            taken_s=next((action.at_s for action in session.actions if action.deed.verb == "take"), None),
             levers=tuple(
-                ServiceSetting(one.name, one.help, shift.settings[one.name], one.values, one.hot) for one in levers
+                ServiceSetting(setting.name, setting.help, session.settings[setting.name], setting.values, setting.hot)
+                for setting in changeable
             ),
             answers=self._plan.answers,
             diagnosed=self._diagnosed(),
             words=last.get("note", ""),
-            pinned=tuple(dict.fromkeys(done.deed.what for done in shift.actions if done.deed.verb == "pin")),
-            changes=shift.changes,
-            recovered=recovered_since(struck) is not None,
-            declared=shift.resolve_requested,
-            compares=shift.needs_comparison,
-            measuring=shift.measuring,
+            pinned=tuple(dict.fromkeys(action.deed.what for action in session.actions if action.deed.verb == "pin")),
+            changes=session.changes,
+            recovered=recovered_since(affected) is not None,
+            declared=session.resolve_requested,
+            compares=session.needs_comparison,
+            measuring=session.measuring,
             lost=self._failure,
         )
 
     def _diagnosed(self) -> int | None:
-        last = last_diagnosis(self._shift.actions)
-        given = last.deed.answer_id if last is not None else None
-        return next((place for place, choice in enumerate(self._plan.choices) if choice.id == given), None)
+        """Return the index of the latest diagnosis among the candidate root causes, or None."""
+        last = last_diagnosis(self._session.actions)
+        answer_id = last.deed.answer_id if last is not None else None
+        return next((index for index, choice in enumerate(self._plan.choices) if choice.id == answer_id), None)
 
     def _hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
-        found = [
-            (remark.at_s, Hint(remark.text, "instructor")) for remark in self._shift.remarks if remark.kind == "hint"
+        hints = [
+            (remark.at_s, Hint(remark.text, "instructor")) for remark in self._session.remarks if remark.kind == "hint"
         ]
-        found += [(done.at_s, Hint(done.deed.what)) for done in self._shift.actions if done.deed.verb == "hint"]
-        return tuple(hint for _, hint in sorted(found, key=lambda one: one[0]))
+        hints += [
+            (action.at_s, Hint(action.deed.what)) for action in self._session.actions if action.deed.verb == "hint"
+        ]
+        return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 
     def _batches(self) -> tuple[Batch, ...]:
-        shift = self._shift
-        found = [
-            replace(_batch_view(played), seen=seen)
-            for played, seen in zip(shift.batches, shift.observations, strict=True)
+        session = self._session
+        batches = [
+            replace(_batch_view(result), seen=seen)
+            for result, seen in zip(session.batches, session.observations, strict=True)
         ]
-        if (at_work := shift.live_observation) is not None and shift.current_batch is not None:
-            found.append(
-                Batch(shift.current_batch.number, "work", began_s=shift.batch_began_s - self._began_s, seen=at_work)
+        if (observation := session.live_observation) is not None and session.current_batch is not None:
+            batches.append(
+                Batch(
+                    session.current_batch.number,
+                    "work",
+                    began_s=session.batch_began_s - self._began_s,
+                    seen=observation,
+                )
             )
-        return tuple(found)
+        return tuple(batches)
 
     def _batch_at(self, at_s: float) -> int:
         """Return the number of the batch that was running at `at_s`."""
-        over = next((batch.number for batch in self._shift.batches if batch.began_s <= at_s <= batch.ended_s), 0)
-        return over or (self._shift.current_batch.number if self._shift.current_batch is not None else 0)
+        completed = next((batch.number for batch in self._session.batches if batch.began_s <= at_s <= batch.ended_s), 0)
+        return completed or (self._session.current_batch.number if self._session.current_batch is not None else 0)
 
 
-def _batch_view(played: BatchResult) -> Batch:
-    state = "strained" if played.invalid else "clean" if played.clean else "harmed"
-    return Batch(played.number, state, played.violations, played.began_s, served=played.served)
+def _batch_view(result: BatchResult) -> Batch:
+    """Convert a batch result to a `Batch`, which documents the states."""
+    state = "strained" if result.invalid else "clean" if result.clean else "harmed"
+    return Batch(result.number, state, result.violations, result.began_s, served=result.served)
 
 
 def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:

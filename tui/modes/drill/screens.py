@@ -56,18 +56,18 @@ class DeskScreen(ModeScreen):
         """Return the visible panes. An open dialog comes first, so that it has the focus."""
         if not self._dialog:
             return self.PANES
-        asked = Pane(QUESTION, DIALOG_TITLES[self._dialog])
-        return (asked,) if self.single else (asked, *self.PANES)
+        dialog_pane = Pane(QUESTION, DIALOG_TITLES[self._dialog])
+        return (dialog_pane,) if self.single else (dialog_pane, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        asks = ui.of(DrillState).asks
-        if asks != self._dialog:
-            self._dialog = asks
+        dialog = ui.of(DrillState).asks
+        if dialog != self._dialog:
+            self._dialog = dialog
             self._layout_key = ()
-        self.set_class(bool(asks), "-asks")
+        self.set_class(bool(dialog), "-asks")
         assert isinstance(view, DrillView)
         self._older_batch = older_batch(view, ui)
-        leads_back = self._older_batch and not asks and (is_focused(ui, "processes") or not is_log_filtered(ui))
+        leads_back = self._older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
         self._escape_hint = f"batch {view.batches[-1].number}" if leads_back else ""
         return super().repaint(view, ui, position)
 
@@ -76,8 +76,8 @@ class DeskScreen(ModeScreen):
         if pane not in ("log", "processes") or not self._older_batch:
             return ()
         back: Row = (("   esc ", "key"), (self._escape_hint, "dim")) if self._escape_hint else ()
-        which: Row = ((f"  batch {self._older_batch}", "warn"),)
-        return (*which, *back) if width_of((*which, *back)) <= room else which
+        label: Row = ((f"  batch {self._older_batch}", "warn"),)
+        return (*label, *back) if width_of((*label, *back)) <= room else label
 
     def companions(self, chosen: str, nodes: int) -> tuple[str, ...]:
         """On a small terminal, keep the alerts visible beside the focused pane, or pair them with the log."""

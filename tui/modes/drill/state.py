@@ -9,7 +9,7 @@ class DrillState(ModeState, frozen=True):
     """The selection and the open dialog of the on-call console.
 
     Attributes:
-        asks: The open dialog: "diagnose", "act", "hint" or "over"; "" for none.
+        asks: The open dialog: "diagnose", "act" (mitigate), "hint" or "over" (resolve); "" for none.
         chosen: Selected line of the dialog.
         value: Selected value for the setting on that line.
         row: Selected log line; -1 for the newest.

@@ -42,7 +42,7 @@ class Page(msgspec.Struct, frozen=True):
 
     at_s: float
     name: str
-    says: str
+    says: str  # the description
     batch: int
 
 
@@ -70,7 +70,7 @@ class DebriefedBatch(msgspec.Struct, frozen=True):
     state: str
     violations: int
     faults: tuple[str, ...] = ()
-    deeds: str = ""
+    deeds: str = ""  # one letter per kind of action
     served: float = 1.0
 
 
@@ -103,7 +103,7 @@ class SettingEffect(msgspec.Struct, frozen=True):
     setting: str
     impact: Impact
     violations: int
-    yours: bool
+    yours: bool  # whether the trainee applied it
     why: str = ""
 
 
@@ -117,6 +117,8 @@ class Debrief(msgspec.Struct, frozen=True):
         why_not: The evidence against the submitted diagnosis.
         told_by: The key signal that identifies the root cause.
         to_repair: Outstanding customer remediation.
+        actions: The action items for the post-mortem.
+        alone: The measured effect of each setting on its own.
     """
 
     slug: str
@@ -152,10 +154,18 @@ class DrillView(ModeView, frozen=True):
     """The state of a drill.
 
     Attributes:
+        task: The service objective.
+        beat_s: Interval between batch starts.
         next_s: Time until the next batch, while none is running.
         earlier: The older batch whose log has been loaded.
+        pages: The alerts, oldest first.
+        hint_costs: Points deducted for each hint.
         held: Whether the instructor is holding the next batch.
         taken_s: When the page was acknowledged.
+        levers: The settings that the trainee can change.
+        answers: The candidate root causes.
+        words: The trainee's summary.
+        pinned: The log files pinned as evidence.
         declared: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
         compares: Whether an unmitigated comparison batch will follow.
         measuring: Whether that comparison batch is running.

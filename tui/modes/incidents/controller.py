@@ -231,12 +231,12 @@ class IncidentController(Controller):
     def turn(self, by: int) -> None:
         """Move the focus by `by` panes, skipping the run panel of the side that is not selected."""
         count = self._dashboard.panes()
-        place = self._store.ui.pane
+        index = self._store.ui.pane
         for _ in range(count):
-            place = (place - 1 + by) % max(1, count) + 1
-            if self._store.ui.screen != "run" or place > len(SIDES) or SIDES[place - 1] == self._state.side:
+            index = (index - 1 + by) % max(1, count) + 1
+            if self._store.ui.screen != "run" or index > len(SIDES) or SIDES[index - 1] == self._state.side:
                 break
-        self._store.act(r.PaneChosen(count, to=place))
+        self._store.act(r.PaneChosen(count, to=index))
 
     def _go_to(self, slug: str) -> None:
         self._store.act(IncidentItemChosen("slug", slug))
@@ -252,11 +252,11 @@ class IncidentController(Controller):
             self._store.note(last=StatusText())
         self._dashboard.begin(self.runs.read(self._state.slug), "look")
 
-    def _move_selection(self, what: str, choices: tuple[str, ...], by: int) -> None:
-        now = getattr(self._state, what)
+    def _move_selection(self, field: str, choices: tuple[str, ...], by: int) -> None:
+        current = getattr(self._state, field)
         if choices:
-            place = choices.index(now) + by if now in choices else 0
-            self._store.act(IncidentItemChosen(what, choices[min(max(0, place), len(choices) - 1)]))
+            index = choices.index(current) + by if current in choices else 0
+            self._store.act(IncidentItemChosen(field, choices[min(max(0, index), len(choices) - 1)]))
 
     # ---- actions ----------------------------------------------------------------------------------------------------
 
@@ -308,6 +308,7 @@ class IncidentController(Controller):
         return self.runs.raw(self._state.side, self._state.finding)
 
     def run(self, sides: tuple[str, ...], *, by_hand: bool = False) -> None:
+        """Show the run screen and start the given sides. With `by_hand`, the user injects the faults."""
         side = self._state.side if self._state.side in sides else sides[0]
         self._show_screen("run")
         self._store.act(IncidentItemChosen("side", side))
@@ -315,6 +316,7 @@ class IncidentController(Controller):
         self._dashboard.begin(self.runs.run(self._state.slug, sides, by_hand=by_hand), "run")
 
     def _end(self) -> None:
+        """Stop the runs of the selected incident."""
         view = self._view
         if view.elsewhere is not None:
             self._dashboard.say(
@@ -324,8 +326,9 @@ class IncidentController(Controller):
             self._dashboard.begin(self.runs.end(), "end")
 
     def _cycle_setting(self) -> None:
+        """Change the selected setting to its next value, in the current run or for the next one."""
         view = self._view
-        toggle = next((one for one in view.toggles if one.name == self._state.toggle), None)
+        toggle = next((candidate for candidate in view.toggles if candidate.name == self._state.toggle), None)
         if toggle is None:
             self._dashboard.say("this incident has no settings", bad=True)
             return
@@ -359,6 +362,7 @@ class IncidentController(Controller):
         )
 
     def _answer(self, answer: str, text: str) -> None:
+        """Answer a manual run's fault prompt, and show `text` as the last action."""
         self.runs.ask(self._state.slug, self._state.side, answer)
         self._store.note(last=StatusText(f"{text} ({variant_name(self._state.side)})", text))
 

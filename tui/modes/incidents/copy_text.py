@@ -26,5 +26,5 @@ def text_of_incident_row(pane: str, view: IncidentView, ui: UiState) -> str:
     opened = run.opened
     variant = {toggle.name: getattr(toggle, opened.variant) for toggle in view.toggles}
     changed = [f"--set={name}={value}" for name, value in opened.toggles.items() if value != variant.get(name, value)]
-    words = ["faultline", "run", opened.slug, "--variant", variant_name(opened.variant), *changed]
-    return shlex.join([*words, "--seed", str(opened.seed), "--scale", f"{opened.scale:g}"])
+    argv = ["faultline", "run", opened.slug, "--variant", variant_name(opened.variant), *changed]
+    return shlex.join([*argv, "--seed", str(opened.seed), "--scale", f"{opened.scale:g}"])

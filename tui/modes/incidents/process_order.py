@@ -12,6 +12,7 @@ def ordered_processes(run: RunView) -> list[ProcessSeen]:
     opened = run.opened
     if opened is None:
         return []
+    # `strikes` is false for a planned fault that the run's settings disable.
     targets = [*(fault.target for fault in run.faults), *(planned.target for planned in opened.plan if planned.strikes)]
     # `fault.who` resolves roles such as "kv.leader" to processes.
     affected = [name for fault in run.faults if not re.search("[|>]", fault.target) for name in fault.who]

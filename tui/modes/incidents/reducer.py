@@ -39,14 +39,14 @@ def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
     # The first panes of the run screen show the sides.
     side = SIDES[ui.pane - 1] if ui.screen == "run" and ui.pane <= len(SIDES) else state.side
     going = side in incidents.going
-    asks = incidents.runs[side].asks if going and side in incidents.runs else ()
+    offers = incidents.runs[side].asks if going and side in incidents.runs else ()
     processes = incidents.processes(side)
     # Keep the selection between runs, when there are no processes. Pick a default only once the workload has started.
-    begun = not going or side not in incidents.runs or incidents.runs[side].went_ns > 0
-    process = state.process if state.process in processes or not processes else processes[0] if begun else ""
-    asked = asks[0].target if asks else ""
-    if asked != state.asks and asked in processes:
-        process = asked
+    has_started = not going or side not in incidents.runs or incidents.runs[side].went_ns > 0
+    process = state.process if state.process in processes or not processes else processes[0] if has_started else ""
+    offer_target = offers[0].target if offers else ""
+    if offer_target != state.asks and offer_target in processes:
+        process = offer_target
     editors = incidents.editors(side) if going else ()
     toggle = _selected_setting(state, incidents, side, going=going)
     return ui.changed(
@@ -57,7 +57,7 @@ def with_existing_run_choices(ui: UiState, incidents: IncidentView) -> UiState:
         turn=_setting_key_labels(toggle, incidents, side, going=going),
         editor=process if process in editors else next(iter(editors), ""),
         cold=not any(toggle.hot or not going for toggle in incidents.toggles),
-        asks=asked,
+        asks=offer_target,
         going=bool(incidents.going or incidents.waiting),
         untried=incidents.untried,
         calm=incidents.card is not None and incidents.card.built and not incidents.card.deeds,
@@ -70,18 +70,18 @@ def _selected_setting(state: IncidentState, incidents: IncidentView, side: str, 
     When a run starts, a live setting replaces one that is not live. When a run ends, the selection moves to the missing
     part of the minimal fix, unless the user was trying an unrelated setting or the fix is complete.
     """
-    begins = incidents.busy and not state.going
-    ends = state.going and not incidents.busy
+    run_starts = incidents.busy and not state.going
+    run_ends = state.going and not incidents.busy
     fix = dict(setting.split("=", 1) for setting in incidents.card.cure) if incidents.card is not None else {}
     shown = incidents.shown_settings(side)
     missing = [name for name, value in fix.items() if shown.get(name) != value]
     chosen = next((toggle for toggle in incidents.toggles if toggle.name == state.toggle), None)
     if chosen is not None:
-        not_live = begins and not chosen.hot and any(toggle.hot for toggle in incidents.toggles)
+        not_live = run_starts and not chosen.hot and any(toggle.hot for toggle in incidents.toggles)
         modified = shown.get(chosen.name) != getattr(chosen, side)
-        if not (not_live or (ends and (not modified or (missing and chosen.name in fix)))):
+        if not (not_live or (run_ends and (not modified or (missing and chosen.name in fix)))):
             return chosen
-    going = going or begins
+    going = going or run_starts
     return min(
         incidents.toggles,
         key=lambda toggle: (

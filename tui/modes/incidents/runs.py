@@ -1,5 +1,7 @@
 """Loads, starts, controls and stops the dashboard's incident runs, and publishes their state as `IncidentView`s.
 
+A side is one of the two variants: "broken" or "canonical" (the fixed variant). A slug identifies an incident.
+
 Invariants:
 - Each run has its own runner process. Closing the session stops the run.
 - The two variants run in parallel, unless the spec marks the incident as timing-sensitive.
@@ -86,14 +88,17 @@ class IncidentRuns:
             return self.view
         return self._other_views[slug] if slug in self._other_views else self._first_view(entry(slug))
 
-    def _first_view(self, found: Entry) -> IncidentView:
+    def _first_view(self, incident: Entry) -> IncidentView:
         """Build the initial view of an incident."""
         return IncidentView(
-            card=build_incident_card(found),
-            expected_s=typical_durations_s(found.card, self._settings.scale or 1.0) if found.card is not None else {},
+            card=build_incident_card(incident),
+            expected_s=typical_durations_s(incident.card, self._settings.scale or 1.0)
+            if incident.card is not None
+            else {},
         )
 
     def _update_view(self, slug: str, **fields: object) -> None:
+        """Change fields of an incident's view and publish the result, whether or not the incident is selected."""
         view = replace(self._view_of(slug), **fields)
         if "runs" in fields:
             view = with_differences(view)
@@ -123,24 +128,25 @@ class IncidentRuns:
             self.know(replace(self.view, listed=listed))
 
     def _read_list(self) -> tuple[CatalogEntry, ...]:
-        known = read_all()
-        for why in errors_of_unlisted(known):
+        specs = read_all()
+        for why in errors_of_unlisted(specs):
             self._notify(why, True)
-        return tuple(build_catalog_entry(one, self._runs_dir) for one in entries(known))
+        return tuple(build_catalog_entry(incident, self._runs_dir) for incident in entries(specs))
 
     def turn_to(self, slug: str) -> None:
         """Select an incident immediately, without reading its stored runs."""
-        left = self.view
-        if slug == left.slug:
+        previous = self.view
+        if slug == previous.slug:
             return
-        if left.slug:
-            self._other_views[left.slug] = replace(left, listed=(), elsewhere=None)
+        if previous.slug:
+            self._other_views[previous.slug] = replace(previous, listed=(), elsewhere=None)
         view = self._view_of(slug)
-        elsewhere = left if left.busy else left.elsewhere if not view.busy else None
+        elsewhere = previous if previous.busy else previous.elsewhere if not view.busy else None
         self._slug_read = ""
-        self.know(replace(view, listed=left.listed, elsewhere=elsewhere))
+        self.know(replace(view, listed=previous.listed, elsewhere=elsewhere))
 
     async def look(self, slug: str) -> None:
+        """Select an incident and read its stored runs."""
         self.turn_to(slug)
         await self.read(slug)
 
@@ -150,34 +156,35 @@ class IncidentRuns:
             if slug != self.view.slug or slug == self._slug_read:
                 return
             self._slug_read = slug
-            found = await asyncio.to_thread(self._read_last_runs, slug)
-            now = self._view_of(slug)
-            own = {side: run for side, run in now.runs.items() if not now.is_from_earlier_session(side)}
+            stored_runs = await asyncio.to_thread(self._read_last_runs, slug)
+            view = self._view_of(slug)
+            session_runs = {side: run for side, run in view.runs.items() if not view.is_from_earlier_session(side)}
             self._update_view(
                 slug,
-                runs={side: run for side, run in found.items() if side not in (*now.going, *now.waiting)} | own,
+                runs={side: run for side, run in stored_runs.items() if side not in (*view.going, *view.waiting)}
+                | session_runs,
                 read=True,
             )
 
     def _read_last_runs(self, slug: str) -> dict[str, RunView]:
-        found = entry(slug)
+        incident = entry(slug)
         runs: dict[str, RunView] = {}
-        if found.card is not None:
+        if incident.card is not None:
             for side, last in last_runs(self._runs_dir, slug).items():
                 try:
-                    runs[side] = fold_all(RunView(), load_updates(found.card, last.run_dir))
+                    runs[side] = fold_all(RunView(), load_updates(incident.card, last.run_dir))
                 except FaultlineError as error:
                     self._notify(f"{last.run_dir}: {error}", True)
         return runs
 
     async def show(self, *run_dirs: Path) -> None:
         """Show finished runs of one incident. Raise `UsageError` if a path is not a run directory."""
-        found = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
-        slug = found[0][0].slug
+        finished = [await asyncio.to_thread(_finished_run, run_dir) for run_dir in run_dirs]
+        slug = finished[0][0].slug
         self.turn_to(slug)
         self._slug_read = slug
         ours = self.view.ours - {str(run_dir) for run_dir in run_dirs}
-        self._update_view(slug, runs={side: run for _, side, run in found}, chosen={}, by_hand=(), ours=ours)
+        self._update_view(slug, runs={side: run for _, side, run in finished}, chosen={}, by_hand=(), ours=ours)
 
     async def open(self, run_dir: Path) -> None:
         """Show a finished run beside its counterpart, if any. Raise `UsageError` if it is not a run directory."""
@@ -195,11 +202,11 @@ class IncidentRuns:
 
     def choose(self, slug: str, side: str, toggle: str, value: str) -> None:
         """Change a setting for a side's next run. Raise `UsageError` if the setting or combination is invalid."""
-        card = _implemented_spec(slug)
+        spec = _implemented_spec(slug)
         view = self._view_of(slug)
-        name, wanted = parse_setting(card, f"{toggle}={value}")
+        name, wanted = parse_setting(spec, f"{toggle}={value}")
         chosen = {**view.manual_partial_fix(side, name), **view.chosen.get(side, {}), name: wanted}
-        resolve_settings(card, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
+        resolve_settings(spec, side, (f"{name}={wanted}" for name, wanted in chosen.items()))
         self._update_view(slug, chosen={**view.chosen, side: chosen})
 
     async def run(
@@ -223,40 +230,40 @@ class IncidentRuns:
             if running.slug == slug:
                 raise UsageError("a run is in progress: press s to stop it")
             raise UsageError(f"{running.slug} is still running: select it and press s to stop it")
-        card = _implemented_spec(slug)
+        spec = _implemented_spec(slug)
         chosen = self._view_of(slug).chosen
         if by_hand or len(wanted) == len(SIDES):
             self._reset_tried_settings(slug)
         answers = None if by_hand or len(wanted) < len(SIDES) else self._view_of(slug).answers_to_repeat
-        if by_hand and not self._has_faults(slug, wanted[0], card):
+        if by_hand and not self._has_faults(slug, wanted[0], spec):
             self._update_view(slug, chosen=chosen)  # nothing runs, so restore the settings
             raise UsageError("no fault to inject: press t to change a setting, or v to run both")
         self._is_cancelled = False
         before = self._view_of(slug)
-        least = max(
+        min_scale = max(
             (retry_scale(run.opened.scale) for run in before.runs.values() if run.timed_out and run.opened is not None),
             default=0.0,
         )
-        left = {side: run for side, run in before.runs.items() if side not in wanted}
-        self._update_view(slug, runs=left, waiting=tuple(wanted), by_hand=tuple(wanted) if by_hand else ())
+        kept_runs = {side: run for side, run in before.runs.items() if side not in wanted}
+        self._update_view(slug, runs=kept_runs, waiting=tuple(wanted), by_hand=tuple(wanted) if by_hand else ())
         seed = (
             self._settings.seed
             if self._settings.seed is not None
             else before.seed_to_keep(wanted) or 1 + secrets.randbits(SEED_BITS)
         )
-        groups = [[side] for side in wanted] if card.scenario.alone else [wanted]
+        groups = [[side] for side in wanted] if spec.scenario.alone else [wanted]
         self._idle.clear()
         try:
             scale = max(
-                await self._choose_scale(card, least), card.demo.scale if waits and card.demo is not None else 0.0
+                await self._choose_scale(spec, min_scale), spec.demo.scale if waits and spec.demo is not None else 0.0
             )
             measured = {side: await asyncio.to_thread(expected_s, self._runs_dir, slug, side, scale) for side in wanted}
             self._update_view(
                 slug,
-                expected_s=typical_durations_s(card, scale)
+                expected_s=typical_durations_s(spec, scale)
                 | {side: about_s for side, about_s in measured.items() if about_s},
             )
-            asked = RunOptions(
+            options = RunOptions(
                 seed=seed,
                 scale=scale,
                 backends=self._settings.backends,
@@ -271,46 +278,47 @@ class IncidentRuns:
                         settings = tuple(
                             f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items()
                         )
-                        own = replace(asked, variant=side, settings=settings)
-                        tasks.create_task(self._run_side(side, RunRequest(slug, own, str(self._runs_dir))))
-            await self._warn_if_overloaded(slug, card, scale)
+                        side_options = replace(options, variant=side, settings=settings)
+                        tasks.create_task(self._run_side(side, RunRequest(slug, side_options, str(self._runs_dir))))
+            await self._warn_if_overloaded(slug, spec, scale)
         finally:
             self._update_view(slug, going=(), waiting=())
             self._idle.set()
 
     def _reset_tried_settings(self, slug: str) -> None:
         """Reset changed settings that have already been run, so that the next run reproduces the incident."""
-        known = self._view_of(slug)
-        self._update_view(slug, chosen={side: chosen for side, chosen in known.chosen.items() if not known.tried(side)})
+        view = self._view_of(slug)
+        self._update_view(slug, chosen={side: chosen for side, chosen in view.chosen.items() if not view.tried(side)})
 
-    def _has_faults(self, slug: str, side: str, card: IncidentSpec) -> bool:
+    def _has_faults(self, slug: str, side: str, spec: IncidentSpec) -> bool:
         """Return whether a side's next run would inject any of the spec's faults."""
         settings = (f"{name}={value}" for name, value in self._view_of(slug).chosen.get(side, {}).items())
-        return any(condition_holds(fault.when, resolve_settings(card, side, settings)) for fault in card.fault)
+        return any(condition_holds(fault.when, resolve_settings(spec, side, settings)) for fault in spec.fault)
 
-    async def _choose_scale(self, card: IncidentSpec, least: float) -> float:
-        """Return the time scale for both sides. A measured scale is at least `least`, which earlier runs needed."""
+    async def _choose_scale(self, spec: IncidentSpec, min_scale: float) -> float:
+        """Return the time scale for both sides. A measured scale is at least `min_scale`, which earlier runs needed."""
         if self._settings.scale is not None:
             return self._settings.scale
-        scale = max(least, float(await asyncio.to_thread(measure_scale, card.scenario.core_share)))
+        scale = max(min_scale, float(await asyncio.to_thread(measure_scale, spec.scenario.core_share)))
         if scale > 1:
             self._notify(scale_notice(scale), False)
         return scale
 
-    async def _warn_if_overloaded(self, slug: str, card: IncidentSpec, scale: float) -> None:
+    async def _warn_if_overloaded(self, slug: str, spec: IncidentSpec, scale: float) -> None:
         """Warn if a pair had unexpected verdicts and the machine's load may be the cause."""
-        found = self._view_of(slug).pair
-        if found is None or [outcome.verdict for outcome in found] == ["FAIL", "PASS"]:
+        pair = self._view_of(slug).pair
+        if pair is None or [outcome.verdict for outcome in pair] == ["FAIL", "PASS"]:
             return
-        if why := await asyncio.to_thread(overload_warning, scale, card.scenario.core_share):
+        if why := await asyncio.to_thread(overload_warning, scale, spec.scenario.core_share):
             self._notify(why, True)
 
     async def _run_side(self, side: str, request: RunRequest) -> None:
-        known = self._view_of(request.slug)
-        if self._closing or side not in known.waiting:  # cancelled while queued
+        """Start one side's runner and publish its updates until the run ends."""
+        view = self._view_of(request.slug)
+        if self._closing or side not in view.waiting:  # cancelled while queued
             return
         self._update_view(
-            request.slug, waiting=tuple(one for one in known.waiting if one != side), going=(*known.going, side)
+            request.slug, waiting=tuple(other for other in view.waiting if other != side), going=(*view.going, side)
         )
         run = RunView()
         self.newest[request.slug, side] = run
@@ -332,14 +340,14 @@ class IncidentRuns:
         finally:
             await self._close_session(side)
             self._update_view(
-                request.slug, going=tuple(one for one in self._view_of(request.slug).going if one != side)
+                request.slug, going=tuple(other for other in self._view_of(request.slug).going if other != side)
             )
 
     def _store_run(self, slug: str, side: str, run: RunView) -> None:
         self.newest[slug, side] = run
-        known = self._view_of(slug)
-        ours = known.ours if run.opened is None else known.ours | {run.opened.run_dir}
-        self._update_view(slug, runs={**known.runs, side: run}, ours=ours)
+        view = self._view_of(slug)
+        ours = view.ours if run.opened is None else view.ours | {run.opened.run_dir}
+        self._update_view(slug, runs={**view.runs, side: run}, ours=ours)
 
     async def _close_session(self, side: str) -> None:
         session = self._sessions.get(side)
@@ -348,26 +356,27 @@ class IncidentRuns:
             self._sessions.pop(side, None)
 
     def _handle_events(self, side: str, batch: tuple[RunUpdate, ...]) -> None:
-        for one in batch:
-            match one:
+        """Report responses to commands, and refresh the incident's catalog entry when a run finishes."""
+        for update in batch:
+            match update:
                 case CommandResponse(request=request, ok=ok, text=text) if (side, request) in self._unanswered_commands:
-                    asked = self._unanswered_commands.pop((side, request))
-                    self._notify(text if ok or text.startswith(asked) else f"{asked}: {text}", not ok)
+                    command = self._unanswered_commands.pop((side, request))
+                    self._notify(text if ok or text.startswith(command) else f"{command}: {text}", not ok)
                 case RunFinished(outcome=outcome):
-                    again = build_catalog_entry(entry(outcome.slug), self._runs_dir)
+                    updated = build_catalog_entry(entry(outcome.slug), self._runs_dir)
                     self.know(
                         replace(
                             self.view,
-                            listed=tuple(again if line.slug == again.slug else line for line in self.view.listed),
+                            listed=tuple(updated if line.slug == updated.slug else line for line in self.view.listed),
                         )
                     )
 
     def ask(self, slug: str, side: str, text: str) -> None:
         """Send a command to a run. Raise `UsageError` unless the run is in progress."""
-        known = self._view_of(slug)
-        if side not in self._sessions and side in (*known.going, *known.waiting):
+        view = self._view_of(slug)
+        if side not in self._sessions and side in (*view.going, *view.waiting):
             raise UsageError(f"the {variant_name(side)} run is still starting")
-        if side not in known.going:
+        if side not in view.going:
             raise UsageError(f"no {variant_name(side)} run is in progress: press b, c or v to start one")
         self._unanswered_commands[side, self._sessions[side].submit(text)] = text
 
@@ -405,73 +414,84 @@ class IncidentRuns:
         await self.end()
 
 
-def typical_durations_s(card: IncidentSpec, scale: float) -> dict[str, float]:
+def typical_durations_s(spec: IncidentSpec, scale: float) -> dict[str, float]:
     """Return each side's typical workload duration at `scale`, where the spec records one."""
-    return {side: about_s * scale for side, about_s in zip(SIDES, card.scenario.usual_s, strict=True) if about_s}
+    return {side: about_s * scale for side, about_s in zip(SIDES, spec.scenario.usual_s, strict=True) if about_s}
 
 
 def _implemented_spec(slug: str) -> IncidentSpec:
-    found = entry(slug)
-    if found.card is None:
-        raise UsageError(found.wrong or "this incident is not implemented yet")
-    return found.card
+    incident = entry(slug)
+    if incident.card is None:
+        raise UsageError(incident.wrong or "this incident is not implemented yet")
+    return incident.card
 
 
 def _finished_run(run_dir: Path) -> tuple[IncidentCard, str, RunView]:
+    """Load a run directory and return its incident, side and run. Raise `UsageError` if it is invalid."""
     try:
         params = Records(run_dir).params()
-        found = entry(params.slug)
-        if found.card is None:
+        incident = entry(params.slug)
+        if incident.card is None:
             raise UsageError(f"{run_dir} is a run of {params.slug}, which is not implemented in this version")
-        return build_incident_card(found), params.variant, fold_all(RunView(), load_updates(found.card, run_dir))
+        return build_incident_card(incident), params.variant, fold_all(RunView(), load_updates(incident.card, run_dir))
     except RecordsBroken as broken:
         raise UsageError(f"{run_dir} is not a run directory: {broken}") from None
 
 
-def build_catalog_entry(found: Entry, runs: Path, *, read: bool = True) -> CatalogEntry:
+def build_catalog_entry(incident: Entry, runs: Path, *, read: bool = True) -> CatalogEntry:
     """Build a catalog entry. `read` is false if the spec and the stored runs have not been read yet."""
-    row = found.row
-    last = last_runs(runs, found.row.slug) if found.card is not None else {}
+    row = incident.row
+    last = last_runs(runs, incident.row.slug) if incident.card is not None else {}
     return CatalogEntry(
         row.n,
         row.slug,
         row.family,
         row.mechanism,
-        found.title,
-        found.card is not None or not read,
-        last={side: one.verdict for side, one in last.items()},
-        errors={side: one.error for side, one in last.items() if one.error},
-        wrong=found.wrong,
+        incident.title,
+        incident.card is not None or not read,
+        last={side: last_run.verdict for side, last_run in last.items()},
+        errors={side: last_run.error for side, last_run in last.items() if last_run.error},
+        wrong=incident.wrong,
     )
 
 
-def build_incident_card(found: Entry) -> IncidentCard:
-    row = found.row
-    card = found.card
-    if card is None:
-        return IncidentCard(row.slug, row.n, found.title, False, report_row_sections(row), wrong=found.wrong)
+def build_incident_card(incident: Entry) -> IncidentCard:
+    """Extract what the screens need from an incident, which may have only a report and no spec."""
+    row = incident.row
+    spec = incident.card
+    if spec is None:
+        return IncidentCard(row.slug, row.n, incident.title, False, report_row_sections(row), wrong=incident.wrong)
     toggles = tuple(
-        Toggle(one.name, one.values, one.broken, one.canonical, one.hot, one.help, one.formerly, one.late)
-        for one in card.toggle
+        Toggle(
+            toggle_spec.name,
+            toggle_spec.values,
+            toggle_spec.broken,
+            toggle_spec.canonical,
+            toggle_spec.hot,
+            toggle_spec.help,
+            toggle_spec.formerly,
+            toggle_spec.late,
+        )
+        for toggle_spec in spec.toggle
     )
     return IncidentCard(
         row.slug,
         row.n,
-        found.title,
+        incident.title,
         True,
-        spec_sections(card),
+        spec_sections(spec),
         toggles,
-        lesson=" ".join(card.drill.lesson.split()),
-        mistake=card.drill.right,
-        window=card.window.what if card.window is not None else "",
-        alone=card.scenario.alone,
-        watch=tuple(seen.what for seen in card.observable),
+        lesson=" ".join(spec.drill.lesson.split()),
+        mistake=spec.drill.right,
+        window=spec.window.what if spec.window is not None else "",
+        alone=spec.scenario.alone,
+        watch=tuple(seen.what for seen in spec.observable),
         deeds=tuple(
-            dict.fromkeys(step.do for step in card.fault if condition_holds(step.when, card.variant_settings("broken")))
+            dict.fromkeys(step.do for step in spec.fault if condition_holds(step.when, spec.variant_settings("broken")))
         ),
-        questions=build_questions(card),
-        happened=card.seed.real_world,
-        demo=card.demo,
-        rule=card.verdict.bad,
+        questions=build_questions(spec),
+        happened=spec.seed.real_world,
+        demo=spec.demo,
+        rule=spec.verdict.bad,
         cure=load_minimal_fix(row.slug),
     )

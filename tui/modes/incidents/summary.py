@@ -20,6 +20,7 @@ def quit_sentence(view: IncidentView) -> str:
 
 
 def verdicts(view: IncidentView) -> str:
+    """Return the incident's number and verdicts, such as "03 FAIL 10, PASS", or "" if there are none."""
     results = [
         short_run_state(view, side)[0] for side in SIDES if side in view.runs and view.runs[side].outcome is not None
     ]

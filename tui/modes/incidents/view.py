@@ -1,5 +1,6 @@
 """The immutable view model of the incident screens: the catalog, the selected incident and its two runs.
 
+A side is one of the two variants that are shown side by side: "broken" or "canonical" (the fixed variant).
 `tui.modes.incidents.runs` builds each new view from stored records and run events. It never assumes that a command
 succeeded.
 """
@@ -30,6 +31,7 @@ class CatalogEntry(msgspec.Struct, frozen=True):
 
     Attributes:
         built: Whether the incident is implemented.
+        n: The incident's number in the catalog.
         last: The latest verdict of each variant.
         errors: For each variant, why a later run ended without a verdict.
         wrong: The spec's validation error, if any.
@@ -58,7 +60,7 @@ class Toggle(msgspec.Struct, frozen=True):
     name: str
     values: tuple[str, ...]
     broken: str
-    canonical: str
+    canonical: str  # the value in the fixed variant
     hot: bool
     help: str
     formerly: dict[str, str] = {}
@@ -103,8 +105,8 @@ class IncidentCard(msgspec.Struct, frozen=True):
 
     def missing_fix(self, shown: Outcome) -> list[str]:
         """Return the settings of the minimal fix that a run lacked."""
-        had = {f"{name}={value}" for name, value in shown.toggles.items()}
-        return [setting for setting in self.cure if setting not in had]
+        actual = {f"{name}={value}" for name, value in shown.toggles.items()}
+        return [setting for setting in self.cure if setting not in actual]
 
     def why_not_comparable(self, broken: Outcome, canonical: Outcome) -> str:
         """Return what, apart from the variant, could explain different verdicts, or "" if the runs are comparable."""
@@ -116,9 +118,9 @@ class IncidentCard(msgspec.Struct, frozen=True):
             return f"the {'broken' if broken.by_hand else 'fixed'} run was modified manually"
         for side, outcome in zip(SIDES, (broken, canonical), strict=True):
             for toggle in self.toggles:
-                had = outcome.toggles.get(toggle.name, "")
-                if toggle.formerly.get(had, had) != getattr(toggle, side):
-                    return f"the {variant_name(side)} run had {toggle.name}={had}"
+                actual = outcome.toggles.get(toggle.name, "")
+                if toggle.formerly.get(actual, actual) != getattr(toggle, side):
+                    return f"the {variant_name(side)} run had {toggle.name}={actual}"
         return ""
 
 
@@ -126,6 +128,8 @@ class IncidentView(ModeView, frozen=True):
     """The catalog and the state of one incident.
 
     Attributes:
+        listed: The catalog.
+        card: The selected incident.
         runs: The latest run of each side.
         going: The sides that are running.
         waiting: The sides that are queued.
@@ -226,17 +230,17 @@ class IncidentView(ModeView, frozen=True):
     @property
     def pair(self) -> tuple[Outcome, Outcome] | None:
         """The broken and fixed outcomes, if they are comparable and both or neither are from this session."""
-        broken, canonical = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
+        broken, fixed = (self.runs[side].outcome if side in self.runs else None for side in SIDES)
         if (
             broken is None
-            or canonical is None
+            or fixed is None
             or self.card is None
             or self.is_from_earlier_session("broken") != self.is_from_earlier_session("canonical")
         ):
             return None
         if len({{*self.runs[side].answers} == {NO_FAULT} for side in SIDES}) > 1:
             return None  # only one run skipped its faults
-        return None if self.card.why_not_comparable(broken, canonical) else (broken, canonical)
+        return None if self.card.why_not_comparable(broken, fixed) else (broken, fixed)
 
     @property
     def mixed(self) -> bool:
@@ -296,10 +300,10 @@ class IncidentView(ModeView, frozen=True):
     def manual_partial_fix(self, side: str, toggle: str) -> dict[str, str]:
         """Return the parts of the fix that a manual run had, to carry over when `toggle` is also part of the fix."""
         run = self.runs.get(side)
-        cure = dict(setting.split("=", 1) for setting in self.card.cure) if self.card is not None else {}
-        if run is None or not run.over or not run.answers or self.chosen.get(side) or toggle not in cure:
+        minimal_fix = dict(setting.split("=", 1) for setting in self.card.cure) if self.card is not None else {}
+        if run is None or not run.over or not run.answers or self.chosen.get(side) or toggle not in minimal_fix:
             return {}
-        return {name: value for name, value in cure.items() if run.toggles.get(name) == value}
+        return {name: value for name, value in minimal_fix.items() if run.toggles.get(name) == value}
 
     def late_fix(self, run: RunView) -> tuple[str, str]:
         """Return a fix that was set mid-run and its limitation: ("ttl=2s", "holds taken before never expire")."""
@@ -342,9 +346,9 @@ def with_differences(view: IncidentView) -> IncidentView:
         view = msgspec.structs.replace(view, as_card=shown.violations.count)
     if view.pair is None:
         return msgspec.structs.replace(view, differences=None)
-    broken, canonical = (view.runs[side] for side in SIDES)
-    alike = bad_in_both_runs(broken, canonical)
+    broken, fixed = (view.runs[side] for side in SIDES)
+    alike = bad_in_both_runs(broken, fixed)
     runs = {side: msgspec.structs.replace(run, struck=alike) for side, run in view.runs.items()}
     return msgspec.structs.replace(
-        view, runs=runs, differences=compare_runs(broken, canonical, view.card.cure if view.card else ())
+        view, runs=runs, differences=compare_runs(broken, fixed, view.card.cure if view.card else ())
     )

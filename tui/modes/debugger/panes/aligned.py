@@ -17,39 +17,41 @@ def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | N
     other = view.other if selection.debugger_state(ui).compares else None
     if other is None:
         return None
-    left, right = sorted((view.future, other), key=lambda future: future.name)
+    left, right = sorted((view.future, other), key=lambda branch: branch.name)
     return left, right
 
 
 @lru_cache(maxsize=4)
 def align_rows(left: Branch, right: Branch, opened: selection.Opened) -> tuple[Line, ...]:
     """Merge the rows of both branches by time, pairing those that show the same event. No row is omitted."""
-    ours = list(selection.expand_folds(left, opened))
-    theirs = list(selection.expand_folds(right, opened))
-    found: list[Line] = []
+    left_rows = list(selection.expand_folds(left, opened))
+    right_rows = list(selection.expand_folds(right, opened))
+    pairs: list[Line] = []
     i = j = 0
-    while i < len(ours) or j < len(theirs):
-        one = ours[i] if i < len(ours) else None
-        other = theirs[j] if j < len(theirs) else None
-        if one is not None and other is not None and _is_same_event(one, other):
-            found.append((one, other))
+    while i < len(left_rows) or j < len(right_rows):
+        left_row = left_rows[i] if i < len(left_rows) else None
+        right_row = right_rows[j] if j < len(right_rows) else None
+        if left_row is not None and right_row is not None and _is_same_event(left_row, right_row):
+            pairs.append((left_row, right_row))
             i += 1
             j += 1
-        elif other is None or (one is not None and one.at_us <= other.at_us):
-            found.append((one, None))
+        elif right_row is None or (left_row is not None and left_row.at_us <= right_row.at_us):
+            pairs.append((left_row, None))
             i += 1
         else:
-            found.append((None, other))
+            pairs.append((None, right_row))
             j += 1
-    return tuple(found)
+    return tuple(pairs)
 
 
-def _is_same_event(one: DiagramRow, other: DiagramRow) -> bool:
+def _is_same_event(left_row: DiagramRow, right_row: DiagramRow) -> bool:
     """Return whether two rows show the same request, or responses to the same node, at about the same time."""
-    return abs(one.at_us - other.at_us) <= ROW_SPAN_MAX_US and _identity_of_row(one) == _identity_of_row(other)
+    is_near = abs(left_row.at_us - right_row.at_us) <= ROW_SPAN_MAX_US
+    return is_near and _identity_of_row(left_row) == _identity_of_row(right_row)
 
 
 def _identity_of_row(row: DiagramRow) -> tuple[object, ...]:
+    """Return a key that is equal for rows that show the same event in different branches."""
     if not row.turns or row.kind in (FOLD, NOTE):
         return row.kind, row.turns[0].node if row.turns else len(row.messages)
     first = row.turns[0]

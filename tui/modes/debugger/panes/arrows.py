@@ -49,7 +49,7 @@ class Line:
         room = gap - (not passed)  # leave room for the arrowhead
         *long, short = names
         name = (
-            first_fitting((f" {one} " for one in long), room - 1)
+            first_fitting((f" {label} " for label in long), room - 1)
             or first_fitting((*long, f" {short} "), room - 1)
             or first_fitting((short,), room)
         )

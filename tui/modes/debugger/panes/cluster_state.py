@@ -17,58 +17,58 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    future = view.future
+    branch = view.future
     step = selection.step(view, ui)
-    traced = [node for node in future.nodes if future.story.gap_at(node, step) is None]
-    now = {node: lifelines.node_at_step(future.story, node, step) for node in future.nodes}
-    leads = sorted(
-        (one.term, node, _is_stale_leader(one, now))
-        for node, one in now.items()
-        if node in traced and one.state in ("leader", "stale")
+    traced = [node for node in branch.nodes if branch.story.gap_at(node, step) is None]
+    states = {node: lifelines.node_at_step(branch.story, node, step) for node in branch.nodes}
+    leaders = sorted(
+        (state.term, node, _is_stale_leader(state, states))
+        for node, state in states.items()
+        if node in traced and state.state in ("leader", "stale")
     )[::-1]
-    committed = _committed(future, step)
+    committed = _committed(branch, step)
     parts: list[Span] = []
-    for stale in ("is a stale leader of term {}", "is a stale leader"):
+    for stale_text in ("is a stale leader of term {}", "is a stale leader"):
         parts = [
-            (f"{node} {(stale if old else 'leads term {}').format(term)}", "stale" if old else "leader")
-            for term, node, old in leads
+            (f"{node} {(stale_text if is_stale else 'leads term {}').format(term)}", "stale" if is_stale else "leader")
+            for term, node, is_stale in leaders
         ]
         parts = parts or [
-            ("no leader" if len(traced) == len(now) else "leader unknown: the trace has a gap here", "warn")
+            ("no leader" if len(traced) == len(states) else "leader unknown: the trace has a gap here", "warn")
         ]
-        parts += _violation_spans(future, step)
+        parts += _violation_spans(branch, step)
         if traced:
             parts.append((committed, "text"))
         if _fits(parts, width):
             break
-    holds = ("all invariants hold" if future.over else "no violation so far", "good")
-    if not future.violation and _fits([*parts, holds], width):
+    holds = ("all invariants hold" if branch.over else "no violation so far", "good")
+    if not branch.violation and _fits([*parts, holds], width):
         parts.append(holds)
     spans = [span for part in parts for span in ((" · ", "line"), part)]
     return fit([[(" ", ""), *spans[1:]]], width, height, ascii=ui.ascii)
 
 
-def _violation_spans(future: Branch, step: int) -> list[Span]:
+def _violation_spans(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
-    violations = list_violations(future.story)
-    if known := [check for at, check in violations if at <= step]:
-        return [(f"✖ {violation_text(known[-1].light, known[-1].evidence)}", "bad")]
+    violations = list_violations(branch.story)
+    if so_far := [check for at, check in violations if at <= step]:
+        return [(f"✖ {violation_text(so_far[-1].light, so_far[-1].evidence)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
 
 
-def _is_stale_leader(leader: lifelines.NodeAtStep, now: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
+def _is_stale_leader(leader: lifelines.NodeAtStep, states: Mapping[NodeId, lifelines.NodeAtStep]) -> bool:
     """Return whether a leader can no longer commit, because another leader or a majority has a later term."""
-    return leader.state == "stale" or 2 * sum(node.term > leader.term for node in now.values()) > len(now)
+    return leader.state == "stale" or 2 * sum(node.term > leader.term for node in states.values()) > len(states)
 
 
 def _fits(parts: list[Span], width: int) -> bool:
     return width_of(parts) + len(" · ") * (len(parts) - 1) < width
 
 
-def _committed(future: Branch, step: int) -> str:
-    story = future.story
-    commit, node = max([(int(story.value(node, "commit", step) or 0), node) for node in future.nodes], default=(0, ""))
+def _committed(branch: Branch, step: int) -> str:
+    trace = branch.story
+    commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:
         return "nothing committed"
-    term = story.logs.at(node, step).term_at(commit)
+    term = trace.logs.at(node, step).term_at(commit)
     return f"committed up to entry {commit}{f' (term {term})' if term else ''}"

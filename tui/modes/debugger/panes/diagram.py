@@ -2,6 +2,15 @@
 
 A message is drawn in the row of its delivery. The selected row (`▸`), its causes (`↑`) and its effects (`↓`) are
 marked with glyphs, so that the diagram is readable without colour.
+
+The pane draws a `Branch` (`view.future`) from its trace (`branch.story`). A `Turn` is one step of one node, and
+`row.happenings` are external events such as faults. The main kinds of row are:
+- FAULT: faults, process changes and invariant violations.
+- FOLD: routine messages, collapsed into one row.
+- NOTE: a state change that no message triggered.
+- GATHER: responses from several nodes to one node.
+- LOSS and HELD: messages that were lost, or are held at a breakpoint.
+- FAN: one broadcast, received by several nodes.
 """
 
 from __future__ import annotations
@@ -32,40 +41,42 @@ _PRE_VOTE = "starts a pre-vote"  # short label, without the term
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the rows around the selection. In a comparison, render the older branch."""
-    both = aligned.compared_branches(view, ui)
-    if both is not None:
-        return render_comparison_side(view, ui, both, 0, width, height)
-    future = view.future
-    found = selection.visible_rows(view, ui)
-    if not found:
+    branches = aligned.compared_branches(view, ui)
+    if branches is not None:
+        return render_comparison_side(view, ui, branches, 0, width, height)
+    branch = view.future
+    visible = selection.visible_rows(view, ui)
+    if not visible:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    at = selection.selected_index(view, ui)
-    placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(future, found[at]))
+    selected_index = selection.selected_index(view, ui)
+    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(branch, visible[selected_index]))
     marks = {
-        at: "here",
+        selected_index: "here",
         **dict.fromkeys(related.effects(view, ui), "effect"),
         **dict.fromkeys(related.causes(view, ui), "cause"),
     }
-    marks[at] = "here"
-    shown = window_around(len(found), at, height - 1)
+    marks[selected_index] = "here"
+    shown = window_around(len(visible), selected_index, height - 1)
     message = selection.message(view, ui)
-    lines = [_heading(future, placed, selection.step(view, ui), width, ascii=ui.ascii)]
+    lines = [_heading(branch, layout, selection.step(view, ui), width, ascii=ui.ascii)]
     lines += [
-        _draw_row(future, found[place], placed, width, marks.get(place, ""), message if place == at else 0)
-        for place in shown
+        _draw_row(
+            branch, visible[index], layout, width, marks.get(index, ""), message if index == selected_index else 0
+        )
+        for index in shown
     ]
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def render_all_rows(future: Branch, width: int) -> list[Row]:
+def render_all_rows(branch: Branch, width: int) -> list[Row]:
     """Render all rows for export, without a selection and with the heading repeated at intervals."""
-    shown = shown_nodes.default_nodes(future)
-    placed = lifelines.columns(shown, _GUTTER, width, frozenset(), len(future.nodes) - len(shown))
+    shown = shown_nodes.default_nodes(branch)
+    layout = lifelines.columns(shown, _GUTTER, width, frozenset(), len(branch.nodes) - len(shown))
     lines: list[Row] = []
-    for place, row in enumerate(future.rows):
-        if place % HEADING_INTERVAL == 0:
-            lines.append(_heading(future, placed, row.last, width, ascii=False))
-        lines.append(_draw_row(future, row, placed, width, "", 0))
+    for index, row in enumerate(branch.rows):
+        if index % HEADING_INTERVAL == 0:
+            lines.append(_heading(branch, layout, row.last, width, ascii=False))
+        lines.append(_draw_row(branch, row, layout, width, "", 0))
     return lines
 
 
@@ -76,110 +87,114 @@ def row_at(view: DebugView, ui: UiState, height: int, line: int) -> int | None:
 
 
 def render_comparison_side(
-    view: DebugView, ui: UiState, both: tuple[Branch, Branch], which: int, width: int, height: int
+    view: DebugView, ui: UiState, branches: tuple[Branch, Branch], side: int, width: int, height: int
 ) -> list[Row]:
-    """Render branch `which` of a comparison, aligned with the other branch."""
-    future = both[which]
+    """Render branch `side` of a comparison, aligned with the other branch."""
+    branch = branches[side]
     row = selection.row(view, ui)
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
-    pairs = aligned.align_rows(*both, selection.debugger_state(ui).opened)
-    own = both.index(view.future)
-    at = next((place for place, pair in enumerate(pairs) if pair[own] is row), 0)
-    placed = shown_nodes.columns(view, ui, future, _GUTTER, width, _nodes_involved(view.future, row))
-    lines = [_heading(future, placed, selection.step(view, ui), width, ascii=ui.ascii)]
+    pairs = aligned.align_rows(*branches, selection.debugger_state(ui).opened)
+    selected_side = branches.index(view.future)
+    selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
+    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(view.future, row))
+    lines = [_heading(branch, layout, selection.step(view, ui), width, ascii=ui.ascii)]
     lines_of_both = height // 2 * 2 - 1  # the panes may differ by one line, but must start at the same row
-    first = max(0, min(at - min(_ROWS_BEFORE, lines_of_both // 2), len(pairs) - lines_of_both))
+    first = max(0, min(selected_index - min(_ROWS_BEFORE, lines_of_both // 2), len(pairs) - lines_of_both))
     shown = range(first, min(first + height - 1, len(pairs)))
-    step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[which]) is not None), 0)
-    for place in shown:
-        here = pairs[place][which]
-        step = step if here is None else here.last
-        mark = "here" if place == at and which == own else ""
-        if here is None:
-            lines.append(_row_without_event(future, placed, step, width))
+    step = next((row.last for pair in reversed(pairs[: shown.start]) if (row := pair[side]) is not None), 0)
+    for index in shown:
+        side_row = pairs[index][side]
+        step = step if side_row is None else side_row.last
+        mark = "here" if index == selected_index and side == selected_side else ""
+        if side_row is None:
+            lines.append(_row_without_event(branch, layout, step, width))
         else:
-            lines.append(_draw_row(future, here, placed, width, mark, selection.message(view, ui) if mark else 0))
+            lines.append(_draw_row(branch, side_row, layout, width, mark, selection.message(view, ui) if mark else 0))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
-def _row_without_event(future: Branch, placed: Columns, step: int, width: int) -> Row:
+def _row_without_event(branch: Branch, layout: Columns, step: int, width: int) -> Row:
     """Draw only the lifelines, opposite an event that occurs only in the other branch."""
     line = Line(width)
-    for node, x in placed.at.items():
-        line.put(x, *lifelines.node_at_step(future.story, node, step).line)
+    for node, x in layout.at.items():
+        line.put(x, *lifelines.node_at_step(branch.story, node, step).line)
     return line.row()
 
 
-def _heading(future: Branch, placed: Columns, step: int, width: int, *, ascii: bool) -> Row:
+def _heading(branch: Branch, layout: Columns, step: int, width: int, *, ascii: bool) -> Row:
     line = Line(width)
-    if placed.hidden:
-        line.put(0, f"+ {placed.hidden}", "dim")
-    for x, (text, style) in lifelines.heading(future.story, placed, step, width, ascii=ascii):
+    if layout.hidden:
+        line.put(0, f"+ {layout.hidden}", "dim")
+    for x, (text, style) in lifelines.heading(branch.story, layout, step, width, ascii=ascii):
         line.put(x, text, style)
     return line.row()
 
 
-def _nodes_involved(future: Branch, row: DiagramRow) -> frozenset[NodeId]:
+def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
+    """Return the nodes that send, receive or take a step in a row."""
     sent = [
-        message_record.sent for number in row.messages if (message_record := future.story.message(number)) is not None
+        message_record.sent for number in row.messages if (message_record := branch.story.message(number)) is not None
     ]
-    return frozenset([node for one in sent for node in (one.sender, one.receiver)] + [turn.node for turn in row.turns])
+    return frozenset(
+        [node for message in sent for node in (message.sender, message.receiver)] + [turn.node for turn in row.turns]
+    )
 
 
-def _draw_row(future: Branch, row: DiagramRow, placed: Columns, width: int, mark: str, message: int) -> Row:
+def _draw_row(branch: Branch, row: DiagramRow, layout: Columns, width: int, mark: str, message: int) -> Row:
     """Draw a row. `mark` is a key of `_MARKS` or "", and `message` is the number of the selected message."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIME_CELLS].ljust(_MARK_CELL), "dim")
-    whole = (time, _MARKS.get(mark, (" ", "")), *_draw_events(future.story, row, placed, width, message))
-    return tuple([(text, f"{style or 'text'}+cursor") for text, style in whole]) if mark == "here" else whole
+    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.story, row, layout, width, message))
+    return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans
 
 
 @lru_cache(maxsize=512)  # a key changes only the marks; past events never change, even in a live cluster
-def _draw_events(story: RunTrace, row: DiagramRow, placed: Columns, width: int, message: int) -> Row:
+def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, message: int) -> Row:
     """Draw a row without its timestamp and mark."""
     line = Line(width)
-    for x in placed.partition_boundaries(row.step):
+    for x in layout.partition_boundaries(row.step):
         line.put(x, "╎", "cut")
-    own = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
-    for node, x in placed.at.items():
-        line.put(
-            x, *lifelines.node_at_step(story, node, own.get(node, row.step if row.kind != FOLD else row.last)).line
-        )
+    step_by_node = dict(row.ahead) | {turn.node: turn.step for turn in row.turns}
+    for node, x in layout.at.items():
+        step = step_by_node.get(node, row.step if row.kind != FOLD else row.last)
+        line.put(x, *lifelines.node_at_step(trace, node, step).line)
     if row.kind == FAULT:
         _draw_fault(line, row, width)
     elif row.kind == FOLD:
-        _draw_fold(line, row, placed, width)
+        _draw_fold(line, row, layout, width)
     elif row.kind == NOTE:
-        _draw_note(line, row.turns[0], placed, width)
+        _draw_note(line, row.turns[0], layout, width)
     else:
-        _draw_messages(line, story, row, placed, message, width)
+        _draw_messages(line, trace, row, layout, message, width)
     return line.row(_MARK_CELL + 1)
 
 
 def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
     begins = any(
-        isinstance(one.event, FaultBegan) or getattr(one.event, "state", "up") != "up" for one in row.happenings
+        isinstance(external.event, FaultBegan) or getattr(external.event, "state", "up") != "up"
+        for external in row.happenings
     )
     line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
     line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.happenings)} "[: width - _GUTTER - 3], style)
 
 
-def _draw_fold(line: Line, row: DiagramRow, placed: Columns, width: int) -> None:
-    first = min(placed.at.values()) + 2
+def _draw_fold(line: Line, row: DiagramRow, layout: Columns, width: int) -> None:
+    first = min(layout.at.values()) + 2
     text = labels.first_fitting(labels.fold_labels(row), width - first - 5)
     line.put(first, f" · {text} · ", "dim")
 
 
-def _draw_note(line: Line, turn: Turn, placed: Columns, width: int) -> None:
-    x = placed.at.get(turn.node)
+def _draw_note(line: Line, turn: Turn, layout: Columns, width: int) -> None:
+    """Draw a node's state change: its glyph, and a label on whichever side of the lifeline has room."""
+    x = layout.at.get(turn.node)
     if x is None:
         line.put(_GUTTER + 4, f" {turn.node}: {labels.state_change_labels(turn)[-1]} ", "text")
         return
     line.put(x, *step_glyph(turn))
-    own = labels.state_change_labels(turn)
+    change_labels = labels.state_change_labels(turn)
     role = turn.change("role")
-    for texts in (own, (_PRE_VOTE,) if role is not None and role.after == "precandidate" else ()):
+    for texts in (change_labels, (_PRE_VOTE,) if role is not None and role.after == "precandidate" else ()):
         if text := labels.first_fitting(texts, width - x - 3):
             line.put(x + 1, f" {text} ", "text")
             return
@@ -196,7 +211,7 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
         return "★", "leader"
     if role is not None and role.after in ("candidate", "precandidate"):
         return "▲", "candidate"
-    if turn.cut is not None:
+    if turn.cut is not None:  # the node truncated its log
         return "!", "bad"
     if role is not None and role.after in ("observer", "learner"):
         return "○", str(role.after)
@@ -205,16 +220,16 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
     return "", ""
 
 
-def _draw_messages(line: Line, story: RunTrace, row: DiagramRow, placed: Columns, message: int, width: int) -> None:
+def _draw_messages(line: Line, trace: RunTrace, row: DiagramRow, layout: Columns, message: int, width: int) -> None:
     """Draw a row's arrows, longest first, so that shorter ones stay visible on top."""
     sent_messages = [
-        message_record.sent for number in row.messages if (message_record := story.message(number)) is not None
+        message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None
     ]
-    there = [sent for sent in sent_messages if sent.sender in placed.at and sent.receiver in placed.at]
-    there.sort(key=lambda sent: -abs(placed.at[sent.receiver] - placed.at[sent.sender]))
+    drawable = [sent for sent in sent_messages if sent.sender in layout.at and sent.receiver in layout.at]
+    drawable.sort(key=lambda sent: -abs(layout.at[sent.receiver] - layout.at[sent.sender]))
     late = late_votes(row)
-    ends = {sent.sender if row.kind == GATHER else sent.receiver for sent in there}
-    for sent in there:
+    endpoints = {sent.sender if row.kind == GATHER else sent.receiver for sent in drawable}
+    for sent in drawable:
         if sent.number == message:
             style = "marked"
         elif sent.number in late:
@@ -223,33 +238,43 @@ def _draw_messages(line: Line, story: RunTrace, row: DiagramRow, placed: Columns
             style = "bad" if row.kind == LOSS else "text"
         names = labels.arrow_labels(sent, late=sent.number in late)
         _draw_message(
-            line, sent, names, placed, style, end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind), ends=ends
+            line,
+            sent,
+            names,
+            layout,
+            style,
+            end={LOSS: ("✗", "bad"), HELD: ("‖", "warn")}.get(row.kind),
+            ends=endpoints,
         )
     for turn in row.turns:
-        sign = step_glyph(turn)
-        if sign[0] and turn.node in placed.at:
-            line.put(placed.at[turn.node], *sign)
-    if len(there) < len(sent_messages):
-        line.put(max(placed.at.values()) + 2, f"+ {len(sent_messages) - len(there)}", "dim")
-    if there:
-        _draw_outcomes(line, row, placed, there, width)
+        glyph = step_glyph(turn)
+        if glyph[0] and turn.node in layout.at:
+            line.put(layout.at[turn.node], *glyph)
+    if len(drawable) < len(sent_messages):
+        line.put(max(layout.at.values()) + 2, f"+ {len(sent_messages) - len(drawable)}", "dim")
+    if drawable:
+        _draw_outcomes(line, row, layout, drawable, width)
 
 
 def _draw_message(
     line: Line,
     sent: SentMessage,
     names: Sequence[str],
-    placed: Columns,
+    layout: Columns,
     style: str,
     *,
     end: Span | None,
     ends: set[NodeId],
 ) -> None:
-    """Draw one arrow. `end` replaces the arrowhead of a lost or held message."""
-    start = placed.at[sent.sender]
-    stop = placed.at[sent.receiver]
+    """Draw one arrow.
+
+    `end` replaces the arrowhead of a lost or held message. The arrow crosses the lifelines that it passes, except
+    those in `ends`, where other arrows of the row begin or end.
+    """
+    start = layout.at[sent.sender]
+    stop = layout.at[sent.receiver]
     low, high = sorted((start, stop))
-    passed = {node: x for node, x in placed.at.items() if low < x < high}
+    passed = {node: x for node, x in layout.at.items() if low < x < high}
     crossed = [x for node, x in passed.items() if node not in ends]
     line.arrow(
         start, stop, names, style, passed=[*passed.values()], crossed=crossed, stroke="─" if end is None else "┄"
@@ -260,20 +285,22 @@ def _draw_message(
 
 def late_votes(row: DiagramRow) -> frozenset[int]:
     """Return the numbers of the votes that arrived after the election was decided."""
-    decided = next((at for at, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
+    decided = next((index for index, turn in enumerate(row.turns) if turn.change("role") is not None), len(row.turns))
     return frozenset(row.messages[decided + 1 :]) if row.kind == GATHER else frozenset()
 
 
-def _draw_outcomes(line: Line, row: DiagramRow, placed: Columns, there: Sequence[SentMessage], width: int) -> None:
+def _draw_outcomes(line: Line, row: DiagramRow, layout: Columns, drawable: Sequence[SentMessage], width: int) -> None:
     """Label the state changes of the leftmost and rightmost nodes, where no arrow is in the way."""
-    at = [placed.at[node] for sent in there for node in (sent.sender, sent.receiver)]
-    last = max(placed.at.values())
+    positions = [layout.at[node] for sent in drawable for node in (sent.sender, sent.receiver)]
+    last = max(layout.at.values())
     for turn in row.turns:
-        x = placed.at.get(turn.node)
-        if not step_glyph(turn)[0] or x not in (min(at), max(at)):
+        x = layout.at.get(turn.node)
+        if not step_glyph(turn)[0] or x not in (min(positions), max(positions)):
             continue
         texts = labels.outcome_labels(turn)
-        if x == max(at) and (text := labels.first_fitting(texts, width - x - 2 if x == last else placed.gap - 3)):
+        if x == max(positions) and (
+            text := labels.first_fitting(texts, width - x - 2 if x == last else layout.gap - 3)
+        ):
             line.put(x + 2, text, "text")
-        elif x == min(at) and x - placed.gap > _GUTTER and (text := labels.first_fitting(texts, placed.gap - 3)):
+        elif x == min(positions) and x - layout.gap > _GUTTER and (text := labels.first_fitting(texts, layout.gap - 3)):
             line.put(x - 1 - len(text), text, "text")

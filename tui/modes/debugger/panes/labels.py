@@ -1,6 +1,7 @@
 """Labels for the arrows, folds and faults in the diagram, using the terms of the Raft paper.
 
 Most functions return alternatives, longest first, and the diagram shows the first one that fits.
+A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
 """
 
 from __future__ import annotations
@@ -63,18 +64,18 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
     short = _SHORT.get(sent.kind, sent.kind)
     match sent.message:
         case RequestVoteResponse(granted=granted, pre=True):
-            named: tuple[str, ...] = (
+            texts: tuple[str, ...] = (
                 ("pre-vote: yes", "pre: yes", "yes") if granted else ("pre-vote: no", "pre: no", "no")
             )
-            return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
+            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if late else texts
         case RequestVoteResponse(granted=granted):
-            named = ("vote: yes", "yes") if granted else ("vote: no", "no")
-            return (f"{named[0]}, late", f"{named[1]}, late", *named) if late else named
+            texts = ("vote: yes", "yes") if granted else ("vote: no", "no")
+            return (f"{texts[0]}, late", f"{texts[1]}, late", *texts) if late else texts
         case AppendEntries(prev_index=last, entries=entries) if entries:
-            held = entries_carried(sent)
-            assert held is not None, "it has entries"
-            which = str(held[0]) if len(entries) == 1 else f"{held[0]}–{last + len(entries)}"
-            return f"{APPEND} {which}", f"Append {which}", f"AE {which}"
+            carried = entries_carried(sent)
+            assert carried is not None, "it has entries"
+            index_range = str(carried[0]) if len(entries) == 1 else f"{carried[0]}–{last + len(entries)}"
+            return f"{APPEND} {index_range}", f"Append {index_range}", f"AE {index_range}"
         case AppendEntriesResponse(accepted=accepted, match_index=index) if kind == APPEND_RESPONSE:
             return (f"ack up to {index}", f"ack {index}", "ack") if accepted else (f"reject {index}", "nack")
     with_term = (f"{kind} term {sent.term}", f"{kind} t{sent.term}") if kind in (REQUEST_VOTE, PRE_VOTE) else ()
@@ -85,36 +86,36 @@ def arrow_labels(sent: SentMessage, *, late: bool = False) -> tuple[str, ...]:
 def fold_labels(row: DiagramRow) -> tuple[str, ...]:
     """Return summaries of a fold, longest first: `68 heartbeats, 76 AppendEntries, 144 responses in 840 ms`."""
     kinds, lost = count_messages(row)
-    whole = _amounts(kinds)
+    amounts = _amounts(kinds)
     span_us = row.inside[-1].at_us - (row.inside[0].at_us if kinds.keys() == {GOSSIP} else row.at_us)
     span = f" in {duration(span_us)}" if span_us >= MS else ""
-    missing = f", {lost:,} lost" if lost else ""
+    lost_text = f", {lost:,} lost" if lost else ""
     return (
-        f"{', '.join(whole)}{missing}{span}",
-        f"{kinds.total():,} messages{missing}{span}",
+        f"{', '.join(amounts)}{lost_text}{span}",
+        f"{kinds.total():,} messages{lost_text}{span}",
         f"{kinds.total():,} messages",
     )
 
 
 def _amounts(kinds: Counter[str]) -> list[str]:
     named_kinds = ((HEARTBEAT, "heartbeat"), (APPEND, APPEND), (GOSSIP, GOSSIP.lower()))
-    found = [
+    amounts = [
         f"{kinds[kind]:,} {name}{'s' * (name == 'heartbeat' and kinds[kind] > 1)}"
         for kind, name in named_kinds
         if kinds[kind]
     ]
     others = kinds.total() - sum(kinds[kind] for kind, _ in named_kinds)
-    answers = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
-    found += [f"{answers:,} response{'s' * (answers > 1)}"] if answers else []
-    return found + ([f"{others - answers} others"] if others > answers else [])
+    responses = sum(number for kind, number in kinds.items() if kind.endswith("Response"))
+    amounts += [f"{responses:,} response{'s' * (responses > 1)}"] if responses else []
+    return amounts + ([f"{others - responses} others"] if others > responses else [])
 
 
-def faults_and_changes(happenings: Sequence[ExternalEvent]) -> str:
+def faults_and_changes(external_events: Sequence[ExternalEvent]) -> str:
     """Describe the faults, violations and process changes of one step: `#1 crash n3 for 1s: n3 is down`."""
     faults = []
     processes: dict[str, list[NodeId]] = {}
-    for happening in happenings:
-        match happening.event:
+    for external_event in external_events:
+        match external_event.event:
             case FaultBegan(id=number, text=text):
                 faults.append(f"#{number} {display_command(text)}")
             case FaultEnded(id=number, why=why):
@@ -123,7 +124,7 @@ def faults_and_changes(happenings: Sequence[ExternalEvent]) -> str:
                 faults.append(f"✖ {violation_text(light, evidence)}")
             case ProcessChanged(node=node, state=state):
                 processes.setdefault(
-                    "resumed" if state == "up" and happening.previous_state == "paused" else state, []
+                    "resumed" if state == "up" and external_event.previous_state == "paused" else state, []
                 ).append(node)
     changes = [
         f"{listed(nodes)} {_PROCESSES.get(state, _PROCESSES['up'])[len(nodes) > 1]}"
@@ -150,15 +151,15 @@ def state_change_labels(turn: Turn) -> tuple[str, ...]:
 
 
 def role_change_reason(turn: Turn) -> str:
-    """Describe why a node changed its role or leader in a turn, or return "" if it did not."""
+    """Describe why a node changed its role or leader in a step, or return "" if it did not."""
     reports = [report for report in turn.reports if isinstance(report, RoleChanged)]
     return "; ".join([report.why if report.cause is None else describe_role_change(report.cause) for report in reports])
 
 
-def vote_reason(story: RunTrace, sent: SentMessage) -> str:
+def vote_reason(trace: RunTrace, sent: SentMessage) -> str:
     """Describe the rule by which the sender of a vote response granted or rejected the request."""
     assert isinstance(sent.message, RequestVoteResponse), "only a vote response has a vote reason"
-    sender = story.sender_of(sent.number)
-    votes = () if sender is None else effects_of(turn_that_decided(story, sent, sender)).votes
+    sender = trace.sender_of(sent.number)
+    votes = () if sender is None else effects_of(turn_that_decided(trace, sent, sender)).votes
     causes = (vote.cause for vote in votes if vote.candidate == sent.receiver and vote.granted == sent.message.granted)
     return next((describe_vote(cause) for cause in causes if cause is not None), "reason not traced")

@@ -33,6 +33,7 @@ class NodeAtStep(msgspec.Struct, frozen=True):
 
     @property
     def line(self) -> Span:
+        """The glyph and style of the node's lifeline."""
         return LINES.get(self.state, "│"), term_style(self.term)
 
 
@@ -45,7 +46,7 @@ class PartitionSides(msgspec.Struct, frozen=True):
 
     def of(self, node: NodeId) -> int:
         """Return the index of the node's side. A node on no side sorts last."""
-        return next((place for place, side in enumerate(self.sides) if node in side), len(self.sides))
+        return next((index for index, side in enumerate(self.sides) if node in side), len(self.sides))
 
 
 class Columns(msgspec.Struct, frozen=True, eq=False):
@@ -53,6 +54,7 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
 
     Attributes:
         at: The x position of each node, from left to right.
+        gap: Cells between adjacent lifelines.
         hidden: Number of nodes without a column.
         cut: The partition by whose sides the columns are sorted.
     """
@@ -64,10 +66,14 @@ class Columns(msgspec.Struct, frozen=True, eq=False):
 
     def partition_boundaries(self, step: int) -> list[int]:
         """Return the x positions of the boundaries between sides, if the partition is active at `step`."""
-        cut = self.cut
-        if cut is None or not cut.began <= step < cut.ended:
+        partition = self.cut
+        if partition is None or not partition.began <= step < partition.ended:
             return []
-        return [x + self.gap // 2 for (node, x), right in pairwise(self.at.items()) if cut.of(node) != cut.of(right[0])]
+        return [
+            x + self.gap // 2
+            for (node, x), right in pairwise(self.at.items())
+            if partition.of(node) != partition.of(right[0])
+        ]
 
 
 def columns(
@@ -76,7 +82,7 @@ def columns(
     width: int,
     wanted: frozenset[NodeId],
     left_out: int = 0,
-    cut: PartitionSides | None = None,
+    partition: PartitionSides | None = None,
 ) -> Columns:
     """Lay out the columns between cell `first` and `width`.
 
@@ -85,8 +91,10 @@ def columns(
     left = first + _LEFT
     right = _RIGHT if width >= _NARROW else _RIGHT_NARROW
     room = max(1, width - left - right)
-    most = max(1, room // COLUMN_GAP_MIN + 1)
-    return _columns(tuple(nodes), left, room, most, wanted if len(nodes) > most else frozenset(), left_out, cut)
+    columns_max = max(1, room // COLUMN_GAP_MIN + 1)
+    return _columns(
+        tuple(nodes), left, room, columns_max, wanted if len(nodes) > columns_max else frozenset(), left_out, partition
+    )
 
 
 @lru_cache(maxsize=32)
@@ -94,53 +102,53 @@ def _columns(
     nodes: tuple[NodeId, ...],
     left: int,
     room: int,
-    most: int,
+    columns_max: int,
     wanted: frozenset[NodeId],
     left_out: int,
-    cut: PartitionSides | None,
+    partition: PartitionSides | None,
 ) -> Columns:
-    first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, node_number(node)))[:most])
+    first = frozenset(sorted(nodes, key=lambda node: (node not in wanted, node_number(node)))[:columns_max])
     kept = [node for node in nodes if node in first]
     gap = room // max(1, len(kept) - 1)
     return Columns(
-        {node: left + place * gap for place, node in enumerate(kept)}, gap, left_out + len(nodes) - len(kept), cut
+        {node: left + index * gap for index, node in enumerate(kept)}, gap, left_out + len(nodes) - len(kept), partition
     )
 
 
-def node_at_step(story: RunTrace, node: NodeId, step: int) -> NodeAtStep:
+def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term after `step`."""
-    term = int(story.value(node, "term", step) or 0)
-    process = story.process(node, step)
+    term = int(trace.value(node, "term", step) or 0)
+    process = trace.process(node, step)
     if process != "up":
         return NodeAtStep({"down": "dead", "paused": "paused"}.get(process, "starting"), term)
-    role = str(story.value(node, "role", step))
-    if role == "leader" and any(_term_led(story, other, step) > term for other in story.nodes):
+    role = str(trace.value(node, "role", step))
+    if role == "leader" and any(_term_led(trace, other, step) > term for other in trace.nodes):
         return NodeAtStep("stale", term)
     return NodeAtStep("candidate" if role == "precandidate" else role, term)
 
 
-def _term_led(story: RunTrace, node: NodeId, step: int) -> int:
+def _term_led(trace: RunTrace, node: NodeId, step: int) -> int:
     """Return the term in which a node is leader, or 0."""
-    return int(story.value(node, "term", step) or 0) if story.value(node, "role", step) == "leader" else 0
+    return int(trace.value(node, "term", step) or 0) if trace.value(node, "role", step) == "leader" else 0
 
 
-def heading(story: RunTrace, placed: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
+def heading(trace: RunTrace, layout: Columns, step: int, width: int, *, ascii: bool) -> list[tuple[int, Span]]:
     """Return each node's name, role glyph and term, centered on its lifeline. A gap in the trace shows as `?`."""
-    found = []
-    in_full = placed.gap >= 16 and width - max(placed.at.values(), default=0) > _RIGHT_NARROW * 2
-    longest = max(map(len, placed.at), default=0)
-    for node, x in placed.at.items():
-        now = node_at_step(story, node, step)
-        traced = story.gap_at(node, step) is None
-        sign, style = (
-            (shape(now.state, ascii), now.state) if traced or now.state in ("dead", "paused") else ("?", "dim")
+    labels = []
+    in_full = layout.gap >= 16 and width - max(layout.at.values(), default=0) > _RIGHT_NARROW * 2
+    longest = max(map(len, layout.at), default=0)
+    for node, x in layout.at.items():
+        state = node_at_step(trace, node, step)
+        traced = trace.gap_at(node, step) is None
+        glyph, style = (
+            (shape(state.state, ascii), state.state) if traced or state.state in ("dead", "paused") else ("?", "dim")
         )
-        term = now.term if traced else "?"
+        term = state.term if traced else "?"
         if in_full:
-            text = f"{node} {sign} term {term}"
-        elif placed.gap < longest + 6:
-            text = f"{node}{sign}{term}"
+            text = f"{node} {glyph} term {term}"
+        elif layout.gap < longest + 6:
+            text = f"{node}{glyph}{term}"
         else:
-            text = f"{node} {sign} t{term}"
-        found.append((max(0, x - len(node) - 1), (text, style)))
-    return found
+            text = f"{node} {glyph} t{term}"
+        labels.append((max(0, x - len(node) - 1), (text, style)))
+    return labels

@@ -12,24 +12,24 @@ from tui.modes.debugger.view import Branch
 
 
 @lru_cache(maxsize=8)
-def find_matches(future: Branch, text: str) -> tuple[Hit, ...]:
+def find_matches(branch: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(find_hits(future.story, debug_commands.parse_pattern_line(text), 0))
+    return tuple(find_hits(branch.story, debug_commands.parse_pattern_line(text), 0))
 
 
-def times(future: Branch, text: str) -> frozenset[Micros]:
+def times(branch: Branch, text: str) -> frozenset[Micros]:
     """Return the times of the matches, or an empty set for an invalid pattern."""
     try:
-        return frozenset([_time_of_hit(future, hit) for hit in find_matches(future, text)])
+        return frozenset([_time_of_hit(branch, hit) for hit in find_matches(branch, text)])
     except UsageError:
         return frozenset()
 
 
-def _time_of_hit(future: Branch, hit: Hit) -> Micros:
-    story = future.story
-    message_record = story.message(hit.message)
+def _time_of_hit(branch: Branch, hit: Hit) -> Micros:
+    trace = branch.story
+    message_record = trace.message(hit.message)
     end = None if message_record is None else message_record.taken or message_record.lost
     if end is not None:
         return end.at_us
-    turns = story.at(hit.step)
-    return turns[0].at_us if turns else story.events_at(hit.step)[0].event.at_us
+    turns = trace.at(hit.step)
+    return turns[0].at_us if turns else trace.events_at(hit.step)[0].event.at_us

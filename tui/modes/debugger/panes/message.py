@@ -1,6 +1,7 @@
 """The MESSAGE pane: the selected message, its delivery, and the state changes at its receiver.
 
 For a node's own event, it shows the state changes. For a fold, it shows message counts by kind.
+A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
 """
 
 from __future__ import annotations
@@ -44,12 +45,12 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     row = selection.row(view, ui)
-    story = view.future.story
+    trace = view.future.story
     if row is None:
         return
     if row.kind == FAULT:
-        for happening in row.happenings:
-            yield from wrapped(describe_happening(happening), width, "text")
+        for external_event in row.happenings:
+            yield from wrapped(describe_happening(external_event), width, "text")
         return
     if row.kind == FOLD:
         kinds, lost = count_messages(row)
@@ -58,28 +59,30 @@ def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
         yield from [((f"{lost:>8,}  ", "bad"), ("lost", "dim"))] if lost else []
         return
     number = selection.message(view, ui)
-    message_record = story.message(number)
+    message_record = trace.message(number)
     turn = selection.turn(row, number)
     if message_record is not None:
-        yield from _delivery_rows(story, message_record, width)
+        yield from _delivery_rows(trace, message_record, width)
     elif turn is not None:
         yield ((describe_input(turn, None), "title"),)
     if turn is not None:
         yield from _changes_of_receiver(turn, width)
-        yield from _unchanged_fields(story, turn)
+        yield from _unchanged_fields(trace, turn)
 
 
-def _delivery_rows(story: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
+def _delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -> Iterator[Row]:
     sent = message_record.sent
-    maker = story.sender_of(sent.number)
+    sending_turn = trace.sender_of(sent.number)
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
-    reason = f": “{labels.vote_reason(story, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
+    reason = f": “{labels.vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrapped(message_content(sent) + reason, width, "text", lines_max=3)
-    promised = "  after a disk write" if maker is not None and maker.took == DISK else ""
-    yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{promised}", width, "text", "sent".ljust(_LEAD))
+    disk_note = "  after a disk write" if sending_turn is not None and sending_turn.took == DISK else ""
+    yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD))
     if message_record.taken is not None:
-        after = (message_record.taken.at_us - sent.at_us) / MS
-        text = f"{format_seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {after:.2f} ms later"
+        latency_ms = (message_record.taken.at_us - sent.at_us) / MS
+        text = (
+            f"{format_seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {latency_ms:.2f} ms later"
+        )
         yield from wrapped(text, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
         yield from wrapped(
@@ -103,12 +106,12 @@ def _changes_of_receiver(turn: Turn, width: int) -> Iterator[Row]:
         yield from wrapped(text, width, "text", lines_max=2)
 
 
-def _unchanged_fields(story: RunTrace, turn: Turn) -> Iterator[Row]:
+def _unchanged_fields(trace: RunTrace, turn: Turn) -> Iterator[Row]:
     """Yield the fields that the step did not change. They usually fit only in the zoomed pane."""
     yield ()
     for field in FIELDS:
         if turn.change(field) is None and not field.endswith("_us"):
-            value = _value(story.value(turn.node, field, turn.step))
+            value = _value(trace.value(turn.node, field, turn.step))
             yield ((f"{turn.node} {_FIELDS.get(field, field)}".ljust(_LEAD + 7), "dim"), (value, "text"))
 
 

@@ -1,6 +1,7 @@
 """Explains the selected row in plain sentences, for users who are learning Raft.
 
 Statements about the run come from its trace. Statements about the protocol must hold for every run.
+A `Turn` is one step of one node; `turn.took` is the kind of its input. See `diagram` for the kinds of row.
 """
 
 from __future__ import annotations
@@ -62,7 +63,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def explain_row(story: RunTrace, row: DiagramRow) -> str:
+def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == FAULT:
         return f"{labels.faults_and_changes(row.happenings)}.{'' if row.step else _FOR_NEWCOMERS}"
@@ -70,52 +71,63 @@ def explain_row(story: RunTrace, row: DiagramRow) -> str:
         return f"Routine traffic (enter expands it): {labels.fold_labels(row)[0]}. No role or vote changes."
     if row.kind == NOTE:
         return _explain_note(row)
-    sent = [message_record.sent for number in row.messages if (message_record := story.message(number)) is not None]
+    sent = [message_record.sent for number in row.messages if (message_record := trace.message(number)) is not None]
     first = sent[0]
     if row.kind == HELD:
         who = f"{first.receiver} has not yet read this {first.kind} from {first.sender}"
         return f"{who}; the cluster is frozen. Press space to resume, d to drop the message, or : for a command."
     if row.kind == LOSS:
-        lost = next(one for one in story.losses if one.number == first.number)
-        receivers = {one.receiver for one in sent}
+        lost = next(message for message in trace.losses if message.number == first.number)
+        receivers = {message.receiver for message in sent}
         to = _joined_names(receivers)
         summary = f"{first.kind} from {first.sender} to {to} is lost"
         if lost.why == "down":
             return f"{summary}: {to} {'were' if len(receivers) > 1 else 'was'} down."
-        return f"{summary}: {describe_loss(lost)}.{_votes_still_needed(story, row, first)}"
+        return f"{summary}: {describe_loss(lost)}.{_votes_still_needed(trace, row, first)}"
     if first.kind in (PRE_VOTE_RESPONSE, VOTE_RESPONSE):
-        return _explain_vote_answers(story, row, sent)
+        return _explain_vote_answers(trace, row, sent)
     return _EXPLANATIONS.get(first.kind, _explain_other_message)(row, sent)
 
 
 @lru_cache(maxsize=64)
-def _votes_still_needed(story: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
+def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> str:
     """Describe the candidate's vote count without a lost vote. Return "" for any other message."""
     if not isinstance(sent.message, RequestVoteResponse) or not sent.message.granted:
         return ""
-    configuration = current_configuration(story, sent.receiver, row.last)
+    configuration = current_configuration(trace, sent.receiver, row.last)
     if configuration is not None and configuration.membership.joint:  # a joint configuration needs two majorities
         return ""
-    votes = _votes_received(story, sent, row.last)
-    asked = {
-        one.receiver for turn in story.turns_of(sent.receiver, row.last) for one in turn.sent if _asks_for(one, sent)
+    votes = _votes_received(trace, sent, row.last)
+    voters = {
+        message.receiver
+        for turn in trace.turns_of(sent.receiver, row.last)
+        for message in turn.sent
+        if _asks_for(message, sent)
     }
     have = len(votes) + 1
-    needed = majority(len(asked) + 1)
+    needed = majority(len(voters) + 1)
     if have >= needed:
         return f" {sent.receiver} has enough votes without this one."
     counted = f"{count(have, 'vote')}, including its own, and needs {needed}"
     return f" {sent.receiver} {'would have' if sent.kind == PRE_VOTE_RESPONSE else 'has'} {counted}."
 
 
-def _votes_received(story: RunTrace, answer: SentMessage, until: int) -> set[NodeId]:
-    """Return the voters whose granted votes the receiver of `answer` has received up to step `until`."""
-    taken = [story.message(turn.trigger) for turn in story.turns_of(answer.receiver, until) if turn.took == answer.kind]
-    return {one.sent.sender for one in taken if one is not None and one.sent.term == answer.term and _grants(one.sent)}
+def _votes_received(trace: RunTrace, response: SentMessage, until: int) -> set[NodeId]:
+    """Return the voters whose granted votes the receiver of `response` has received up to step `until`."""
+    received = [
+        trace.message(turn.trigger) for turn in trace.turns_of(response.receiver, until) if turn.took == response.kind
+    ]
+    return {
+        record.sent.sender
+        for record in received
+        if record is not None and record.sent.term == response.term and _grants(record.sent)
+    }
 
 
-def _asks_for(one: SentMessage, answer: SentMessage) -> bool:
-    return one.term == answer.term and one.kind == (PRE_VOTE if answer.kind == PRE_VOTE_RESPONSE else REQUEST_VOTE)
+def _asks_for(message: SentMessage, response: SentMessage) -> bool:
+    """Return whether `message` is a request for the same kind of vote, and the same term, as `response`."""
+    request_kind = PRE_VOTE if response.kind == PRE_VOTE_RESPONSE else REQUEST_VOTE
+    return message.term == response.term and message.kind == request_kind
 
 
 def _grants(sent: SentMessage) -> bool:
@@ -127,6 +139,7 @@ def _joined_names(nodes: Iterable[NodeId]) -> str:
 
 
 def _explain_note(row: DiagramRow) -> str:
+    """Explain a state change that no message triggered, such as an election timeout."""
     turn = row.turns[0]
     role = turn.change("role")
     if turn.took == WAKE:
@@ -143,58 +156,58 @@ def _explain_note(row: DiagramRow) -> str:
 def _explain_vote_request(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     candidate = sent[0].sender
     term = sent[0].term
-    asked = _joined_names(one.receiver for one in sent)
+    voters = _joined_names(message.receiver for message in sent)
     if sent[0].kind == PRE_VOTE:
         return (
-            f"{candidate} asks {asked} whether it could win term {term}. "
+            f"{candidate} asks {voters} whether it could win term {term}. "
             "A pre-vote is not binding and does not start a new term."
         )
     votes = "their votes" if len(sent) > 1 else "its vote"
     return (
-        f"{candidate} asks {asked} for {votes} in term {term}. "
+        f"{candidate} asks {voters} for {votes} in term {term}. "
         "A node votes once per term, and only if the candidate's log is up to date."
     )
 
 
 @lru_cache(maxsize=64)
-def _voted_before(story: RunTrace, row: DiagramRow, decisive: int, answer: SentMessage) -> str:
+def _voted_before(trace: RunTrace, row: DiagramRow, decisive: int, response: SentMessage) -> str:
     """List the nodes that voted for the same candidate in other rows, up to step `decisive`, or return ""."""
-    here = {one.sent.sender for number in row.messages if (one := story.message(number)) is not None}
-    others = _votes_received(story, answer, decisive) - here
+    row_voters = {record.sent.sender for number in row.messages if (record := trace.message(number)) is not None}
+    others = _votes_received(trace, response, decisive) - row_voters
     return _joined_names(others) if others else ""
 
 
-def _explain_vote_answers(story: RunTrace, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
+def _explain_vote_answers(trace: RunTrace, row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Describe a row of vote responses and whether they decide the election."""
     if not _grants(sent[0]):
-        return _explain_rejections(story, sent)
+        return _explain_rejections(trace, sent)
     late = late_votes(row)
     candidate = sent[0].receiver
     term = sent[0].term
-    ahead = sent[0].kind == PRE_VOTE_RESPONSE
-    in_time = [one for one in sent if one.number not in late]
-    voters = _joined_names(one.sender for one in in_time)
-    several = len({one.sender for one in in_time}) > 1
-    verb = f"would vote for {candidate}" if ahead else f"{'vote' if several else 'votes'} for {candidate}"
+    is_pre_vote = sent[0].kind == PRE_VOTE_RESPONSE
+    in_time = [message for message in sent if message.number not in late]
+    voters = _joined_names(message.sender for message in in_time)
+    several = len({message.sender for message in in_time}) > 1
+    verb = f"would vote for {candidate}" if is_pre_vote else f"{'vote' if several else 'votes'} for {candidate}"
     decisive = next((turn for turn in row.turns if turn.change("role") is not None), None)
     if decisive is None:
         return f"{voters} {verb}."
-    after = f"{candidate} {'starts term' if ahead else 'leads term'} {term}{' and votes for itself' if ahead else ''}"
-    others = {one.sender for one in sent if one.number in late} - {one.sender for one in in_time}
-    also = "responses" if len(others) > 1 else "response"
+    after = f"{candidate} starts term {term} and votes for itself" if is_pre_vote else f"{candidate} leads term {term}"
+    others = {message.sender for message in sent if message.number in late} - {message.sender for message in in_time}
+    noun = "responses" if len(others) > 1 else "response"
     rest = (
-        f" The later {also} from {_joined_names(others)} {'are' if len(others) > 1 else 'is'} not needed."
+        f" The later {noun} from {_joined_names(others)} {'are' if len(others) > 1 else 'is'} not needed."
         if others
         else ""
     )
-    before = _voted_before(story, row, decisive.step, sent[0])
+    before = _voted_before(trace, row, decisive.step, sent[0])
     counted = f"with {before} earlier and {candidate}'s own vote" if before else f"with {candidate}'s own vote"
     return f"{voters} {verb}: {counted}, that is a majority, so {after}.{rest}"
 
 
-def _explain_rejections(story: RunTrace, sent: Sequence[SentMessage]) -> str:
+def _explain_rejections(trace: RunTrace, sent: Sequence[SentMessage]) -> str:
     """Describe rejected vote requests, grouped by reason. Each voter is listed once, with its first reason."""
-    reason_of = {one.sender: labels.vote_reason(story, one) for one in reversed(sent)}
+    reason_of = {message.sender: labels.vote_reason(trace, message) for message in reversed(sent)}
     voters_by_reason: dict[str, list[NodeId]] = {}
     for voter in sorted_by_number({*reason_of}):
         voters_by_reason.setdefault(reason_of[voter], []).append(voter)
@@ -207,13 +220,16 @@ def _explain_rejections(story: RunTrace, sent: Sequence[SentMessage]) -> str:
 
 
 def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
+    """Explain an append or heartbeat by its main effect: log truncation, a new leader, or replication."""
     leader = sent[0].sender
-    receivers = _joined_names(one.receiver for one in sent)
-    cut = next((turn for turn in row.turns if turn.cut is not None), None)
-    if cut is not None and cut.cut is not None:
-        what = f"{cut.node} has {entry_range(*cut.cut)} from another term, in conflict with {leader}'s log"
-        pronoun = "it" if cut.cut[0] == cut.cut[1] else "them"
-        return f"{what}. {cut.node} truncates {pronoun} and appends {leader}'s entries."
+    receivers = _joined_names(message.receiver for message in sent)
+    truncation = next((turn for turn in row.turns if turn.cut is not None), None)
+    if truncation is not None and truncation.cut is not None:
+        entries_text = (
+            f"{truncation.node} has {entry_range(*truncation.cut)} from another term, in conflict with {leader}'s log"
+        )
+        pronoun = "it" if truncation.cut[0] == truncation.cut[1] else "them"
+        return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
     ]
@@ -223,20 +239,20 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
         return f"{leader} sends {sent[0].kind} to {receivers} as leader of term {sent[0].term}: {followers}."
     if sent[0].kind == HEARTBEAT:
         return f"{leader} sends a heartbeat to {receivers}. Heartbeats reset election timers."
-    held = entries_carried(sent[0])
-    what = entry_range(*held) if held is not None else "no entries"
+    carried = entries_carried(sent[0])
+    entries_text = entry_range(*carried) if carried is not None else "no entries"
     if changes := [f"{turn.node} {text}" for turn in row.turns if (text := describe_membership_change(turn))]:
-        return f"{leader} sends {what} to {receivers}: {'; '.join(changes)}."
+        return f"{leader} sends {entries_text} to {receivers}: {'; '.join(changes)}."
     return (
-        f"{leader} sends {what} to {receivers}. "
+        f"{leader} sends {entries_text} to {receivers}. "
         "An entry from the leader's term is committed once a majority has it on disk."
     )
 
 
 def _explain_other_message(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
-    senders = _joined_names(one.sender for one in sent)
-    receivers = _joined_names(one.receiver for one in sent)
-    several = len({one.sender for one in sent}) > 1
+    senders = _joined_names(message.sender for message in sent)
+    receivers = _joined_names(message.receiver for message in sent)
+    several = len({message.sender for message in sent}) > 1
     match sent[0].message:
         case AppendEntriesResponse(accepted=False):
             lacks = "their logs lack" if several else "its log lacks"

@@ -22,16 +22,18 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     entries = _causes(view, ui) if view.reasons or not view.asked else _answer(view)
     if not entries:
         return fit(wrapped(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
-    at = min(selection.debugger_state(ui).reason, len(entries) - 1)
+    selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
     lines: list[Row] = [((view.asked, "accent"),)] if view.asked else []
     focus = 0
-    for place, (lead, text) in enumerate(entries):
-        marked = place == at and ui.pane == PANE
+    for index, (lead, text) in enumerate(entries):
+        marked = index == selected and ui.pane == PANE
         unmarked_max = _ANSWER_LINES_MAX if view.asked else _LINES_MAX
-        most = _CHOSEN_LINES_MAX if marked else unmarked_max
+        lines_max = _CHOSEN_LINES_MAX if marked else unmarked_max
         first = len(lines)
-        lines += wrapped(text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=most)
-        if place == at > 0:
+        lines += wrapped(
+            text, width, "title" if marked else "text", f"{'▸' if marked else ' '}{lead}", lines_max=lines_max
+        )
+        if index == selected > 0:
             focus = min(len(lines) - 1, first + height // 2 - 1)  # show the whole entry, or at least its start
     shown = window_around(len(lines), focus, height)
     return fit(_rows_from(lines, shown.start, height, ui), width, height, ascii=ui.ascii)
@@ -44,13 +46,13 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
     if row is not None and is_violation_row(row):
         return "A checker reported an invariant violation. Press w to see its causes."
-    began = row is None or all(map(is_first_start, row.happenings))
-    what = (
+    is_start = row is None or all(map(is_first_start, row.happenings))
+    explanation = (
         "The processes start here, so there is no earlier cause."
-        if began
+        if is_start
         else "This event came from outside the cluster, so it has no traced cause."
     )
-    return f"{what} Press ↓ for the next event, then w to explain it."
+    return f"{explanation} Press ↓ for the next event, then w to explain it."
 
 
 def _causes(view: DebugView, ui: UiState) -> list[tuple[str, str]]:

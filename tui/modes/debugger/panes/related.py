@@ -1,4 +1,7 @@
-"""Finds the causes and effects of the selected row, using only the causal links recorded in the trace."""
+"""Finds the causes and effects of the selected row, using only the causal links recorded in the trace.
+
+A fold is a row of collapsed routine messages, and a `Turn` is one step of one node.
+"""
 
 from __future__ import annotations
 
@@ -33,34 +36,34 @@ def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
 
 
 @lru_cache(maxsize=8)
-def _causes_of_message(story: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
-    turn = next((turn for turn in story.at(step) if turn.node == node and message in (0, turn.trigger)), None)
-    return render_reasons(why_turn(story, turn) if turn is not None else why_message(story, message))
+def _causes_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
+    turn = next((turn for turn in trace.at(step) if turn.node == node and message in (0, turn.trigger)), None)
+    return render_reasons(why_turn(trace, turn) if turn is not None else why_message(trace, message))
 
 
-def _causes_of_row(future: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
+def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reason, ...]:
     if row.kind in (FAULT, FOLD):
         return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
     if row.kind == LOSS or turn is None:
-        return _causes_of_message(future.story, message, 0, "")
-    return _causes_of_message(future.story, message, turn.step, turn.node)
+        return _causes_of_message(branch.story, message, 0, "")
+    return _causes_of_message(branch.story, message, turn.step, turn.node)
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
     """Find the first later row that was caused by the selected fold, and return its latest cause in the fold."""
     fold = selection.row(view, ui)
-    here = selection.selected_index(view, ui)
+    fold_index = selection.selected_index(view, ui)
     assert fold is not None, "a fold is selected"
-    held = {number for one in fold.inside for number in one.messages}
-    for row in selection.visible_rows(view, ui)[here + 1 : here + 1 + _ROWS_MAX]:
-        taken = selection.turn(row, 0)
-        if taken is not None:
-            message = taken.trigger
+    folded_messages = {number for one in fold.inside for number in one.messages}
+    for row in selection.visible_rows(view, ui)[fold_index + 1 : fold_index + 1 + _ROWS_MAX]:
+        turn = selection.turn(row, 0)
+        if turn is not None:
+            message = turn.trigger
         else:
             message = row.messages[0] if row.messages else 0
-        known = _causes_of_row(view.future, row, message)
-        found = [one for one in known[1:] if one.message in held]
+        chain = _causes_of_row(view.future, row, message)
+        found = [one for one in chain[1:] if one.message in folded_messages]
         if found:
             return max(found, key=lambda one: one.step)
     return None
@@ -73,31 +76,34 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
     if turn is not None:
         claim = one_step_back(view.future.story, turn)
         return None if claim is None else render_reasons([claim])[0]
-    here = selection.step(view, ui)
+    selected_step = selection.step(view, ui)
     message = selection.message(view, ui)
-    return next((reason for reason in reasons(view, ui)[1:] if reason.step < here and reason.message != message), None)
+    return next(
+        (reason for reason in reasons(view, ui)[1:] if reason.step < selected_step and reason.message != message), None
+    )
 
 
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the causes of the selection."""
-    future = view.future
+    branch = view.future
     opened = selection.debugger_state(ui).opened
     chain = reasons(view, ui)
-    places = [
-        selection.row_index_of_message(future, opened, _request_for_vote(future.story, one.message)) for one in chain
+    indexes = [
+        selection.row_index_of_message(branch, opened, _request_for_vote(branch.story, reason.message))
+        for reason in chain
     ]
-    for one in chain[1:]:
-        place = selection.row_index_of_message(future, opened, one.message)
-        places.append(selection.row_index_of_step(future, opened, one.step) if place is None else place)
-    return frozenset([place for place in places if place is not None]) - {selection.selected_index(view, ui)}
+    for reason in chain[1:]:
+        index = selection.row_index_of_message(branch, opened, reason.message)
+        indexes.append(selection.row_index_of_step(branch, opened, reason.step) if index is None else index)
+    return frozenset([index for index in indexes if index is not None]) - {selection.selected_index(view, ui)}
 
 
-def _request_for_vote(story: RunTrace, message: int) -> int:
+def _request_for_vote(trace: RunTrace, message: int) -> int:
     """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
-    turn = story.handler_of(message) if message else None
+    turn = trace.handler_of(message) if message else None
     if turn is None or turn.took not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
-    voter = turn_that_caused(story, turn)
+    voter = turn_that_caused(trace, turn)
     return 0 if voter is None else voter.trigger
 
 
@@ -113,33 +119,36 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
     turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
     if turn is None:
         return frozenset()
-    places = [
+    indexes = [
         selection.row_index_of_message(view.future, selection.debugger_state(ui).opened, number)
         for number in messages_sent_by(view.future.story, turn)
     ]
-    return frozenset([place for place in places if place is not None])
+    return frozenset([index for index in indexes if index is not None])
 
 
 @lru_cache(maxsize=8)
-def _effects_of_fault(future: Branch, opened: selection.Opened, place: int) -> frozenset[int]:
-    rows = selection.expand_folds(future, opened)
-    later = enumerate(rows[place + 1 : place + 1 + _ROWS_MAX], place + 1)
-    steps = range(rows[place].step, rows[place].last + 1)
+def _effects_of_fault(branch: Branch, opened: selection.Opened, index: int) -> frozenset[int]:
+    """Return the indexes of the rows whose state change was caused by the fault in row `index`."""
+    rows = selection.expand_folds(branch, opened)
+    later = enumerate(rows[index + 1 : index + 1 + _ROWS_MAX], index + 1)
+    steps = range(rows[index].step, rows[index].last + 1)
     return frozenset(
         [
             at
-            for at, one in later
-            if one.kind == NOTE and any(why.step in steps for why in _causes_of_row(future, one, 0)[1:])
+            for at, row in later
+            if row.kind == NOTE and any(why.step in steps for why in _causes_of_row(branch, row, 0)[1:])
         ]
     )
 
 
-def messages_sent_by(story: RunTrace, turn: Turn) -> Iterator[int]:
+def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
     """Yield the numbers of the messages that a step sent, immediately or once its disk write completed."""
     yield from [sent.number for sent in turn.sent]
     if turn.writes:
-        later = islice((one for one in story.since(turn.step) if one.node == turn.node), _STEPS_MAX)
-        for one in later:
-            if isinstance(one.input, Persisted) and one.input.token >= turn.writes[-1]:
-                yield from [sent.number for sent in one.sent]
+        later = islice(
+            (later_turn for later_turn in trace.since(turn.step) if later_turn.node == turn.node), _STEPS_MAX
+        )
+        for later_turn in later:
+            if isinstance(later_turn.input, Persisted) and later_turn.input.token >= turn.writes[-1]:
+                yield from [sent.number for sent in later_turn.sent]
                 return

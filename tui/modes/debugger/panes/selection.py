@@ -33,57 +33,57 @@ class RowIndex(msgspec.Struct, frozen=True, eq=False):
 
 
 @lru_cache(maxsize=8)
-def expand_folds(future: Branch, opened: Opened) -> tuple[DiagramRow, ...]:
+def expand_folds(branch: Branch, opened: Opened) -> tuple[DiagramRow, ...]:
     """Return the visible rows, with each expanded fold replaced by its contents."""
     return tuple(
-        [one for row in future.rows for one in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
+        [inner for row in branch.rows for inner in (row.inside if row.kind == FOLD and row.step in opened else (row,))]
     )
 
 
 @lru_cache(maxsize=8)
-def index_rows(future: Branch, opened: Opened) -> RowIndex:
+def index_rows(branch: Branch, opened: Opened) -> RowIndex:
     """Index the visible rows. Skip the contents of folds, because a live cluster keeps extending the last one."""
-    found = RowIndex({}, {}, {})
-    for place, row in enumerate(expand_folds(future, opened)):
+    row_index = RowIndex({}, {}, {})
+    for index, row in enumerate(expand_folds(branch, opened)):
         if row.kind == FOLD:
-            found.folds[place] = row
+            row_index.folds[index] = row
             continue
         for number in row.messages:
-            found.of_message[number] = place
+            row_index.of_message[number] = index
         for turn in row.turns:
-            found.of_step[turn.step] = place
-        found.of_step.setdefault(row.step, place)
-    return found
+            row_index.of_step[turn.step] = index
+        row_index.of_step.setdefault(row.step, index)
+    return row_index
 
 
-def row_index_of_message(future: Branch, opened: Opened, message: int) -> int | None:
+def row_index_of_message(branch: Branch, opened: Opened, message: int) -> int | None:
     """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
-    known = index_rows(future, opened)
-    record = future.story.message(message)
-    if record is None or message in known.of_message:
-        return known.of_message.get(message)
+    row_index = index_rows(branch, opened)
+    record = branch.story.message(message)
+    if record is None or message in row_index.of_message:
+        return row_index.of_message.get(message)
     end = record.taken or record.lost
-    return None if end is None else _place_of_fold(known, end.step, lambda row: message in row.messages)
+    return None if end is None else _place_of_fold(row_index, end.step, lambda row: message in row.messages)
 
 
-def row_index_of_step(future: Branch, opened: Opened, step: int) -> int | None:
+def row_index_of_step(branch: Branch, opened: Opened, step: int) -> int | None:
     """Return the index of the row that shows a step, or None."""
-    known = index_rows(future, opened)
-    if step in known.of_step:
-        return known.of_step[step]
-    return _place_of_fold(known, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
+    row_index = index_rows(branch, opened)
+    if step in row_index.of_step:
+        return row_index.of_step[step]
+    return _place_of_fold(row_index, step, lambda row: step in (row.step, *[turn.step for turn in row.turns]))
 
 
-def _place_of_fold(known: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
+def _place_of_fold(row_index: RowIndex, step: int, shows: Callable[[DiagramRow], bool]) -> int | None:
     """Return the index of the fold that contains a row for which `shows` is true, or None.
 
     A row starts shortly before the steps that it shows, so only the rows just before `step` are tested.
     """
-    for place, fold in known.folds.items():
+    for index, fold in row_index.folds.items():
         begun = fold.inside[: bisect_right(fold.inside, step, key=attrgetter("step"))]
         near = takewhile(lambda row: begun[-1].at_us - row.at_us <= ROW_SPAN_MAX_US, reversed(begun))  # noqa: B023 - consumed below
         if any(map(shows, near)):
-            return place
+            return index
     return None
 
 
@@ -106,35 +106,37 @@ def row(view: DebugView, ui: UiState) -> DiagramRow | None:
     return rows[selected_index(view, ui)] if rows else None
 
 
-def turn(found: DiagramRow, message: int) -> Turn | None:
+def turn(diagram_row: DiagramRow, message: int) -> Turn | None:
     """Return the step that received `message`, else the most significant step of the row."""
-    if message in found.messages and found.turns:
-        return found.turns[found.messages.index(message)]
-    return max(found.turns, key=_importance_of_turn, default=None)
+    if message in diagram_row.messages and diagram_row.turns:
+        return diagram_row.turns[diagram_row.messages.index(message)]
+    return max(diagram_row.turns, key=_importance_of_turn, default=None)
 
 
-def _importance_of_turn(one: Turn) -> int:
-    return 3 * (one.change("role") is not None) + 2 * (one.cut is not None) + bool(describe_effects(one))
+def _importance_of_turn(candidate: Turn) -> int:
+    return (
+        3 * (candidate.change("role") is not None) + 2 * (candidate.cut is not None) + bool(describe_effects(candidate))
+    )
 
 
 def message(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected message, or 0 if the row has no visible messages."""
-    found = row(view, ui)
-    if found is None or not found.messages:
+    selected_row = row(view, ui)
+    if selected_row is None or not selected_row.messages:
         return 0
-    if debugger_state(ui).message in found.messages:
+    if debugger_state(ui).message in selected_row.messages:
         return debugger_state(ui).message
-    taken = turn(found, 0)
-    return found.messages[0] if taken is None else taken.trigger
+    main_turn = turn(selected_row, 0)
+    return selected_row.messages[0] if main_turn is None else main_turn.trigger
 
 
 def step(view: DebugView, ui: UiState) -> int:
     """Return the number of the selected step. The screen shows the state after that step."""
-    found = row(view, ui)
-    if found is None or debugger_state(ui).step:
+    selected_row = row(view, ui)
+    if selected_row is None or debugger_state(ui).step:
         return debugger_state(ui).step
-    taken = turn(found, message(view, ui))
-    return found.last if taken is None or found.kind == FOLD else taken.step
+    main_turn = turn(selected_row, message(view, ui))
+    return selected_row.last if main_turn is None or selected_row.kind == FOLD else main_turn.step
 
 
 def at_us(view: DebugView, ui: UiState) -> Micros:
@@ -142,36 +144,42 @@ def at_us(view: DebugView, ui: UiState) -> Micros:
     return view.future.at_us(min(step(view, ui), view.future.steps))
 
 
-def select_step(future: Branch, now: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
+def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:
     """Return the UI state that selects a step or message, expanding its fold if necessary."""
-    opened = now.opened
+    opened = state.opened
     exact = to_step
     if not to_message:
-        to_step = _last_shown(future, to_step)
-    for row in future.rows:
+        to_step = _last_shown(branch, to_step)
+    for row in branch.rows:
         if row.kind == FOLD and row.step not in opened and _fold_contains(row, to_step, to_message):
             opened = (*opened, row.step)
             break
-    place = row_index_of_message(future, opened, to_message)
-    if place is None:
-        place = row_index_of_step(future, opened, to_step) or 0
-    rows = expand_folds(future, opened)
-    taken = [turn.trigger for turn in rows[place].turns if turn.step == to_step] if rows and not to_message else []
+    index = row_index_of_message(branch, opened, to_message)
+    if index is None:
+        index = row_index_of_step(branch, opened, to_step) or 0
+    rows = expand_folds(branch, opened)
+    triggers = [turn.trigger for turn in rows[index].turns if turn.step == to_step] if rows and not to_message else []
     return msgspec.structs.replace(
-        now, row=place, message=taken[0] if taken else to_message, opened=opened, step=exact * (exact != to_step)
+        state,
+        row=index,
+        message=triggers[0] if triggers else to_message,
+        opened=opened,
+        step=exact * (exact != to_step),
     )
 
 
-def _last_shown(future: Branch, step: int) -> int:
+def _last_shown(branch: Branch, step: int) -> int:
     """Return the last step up to `step` that has a row. Client, timer and disk steps may have none."""
     last = 0
-    for row in future.rows:
-        for one in row.inside or (row,):
-            last = max([last, *(shown for shown in (one.step, *(turn.step for turn in one.turns)) if shown <= step)])
+    for row in branch.rows:
+        for inner in row.inside or (row,):
+            last = max(
+                [last, *(shown for shown in (inner.step, *(turn.step for turn in inner.turns)) if shown <= step)]
+            )
     return last
 
 
 def _fold_contains(row: DiagramRow, step: int, message: int) -> bool:
     if message:
-        return any(message in one.messages for one in row.inside)
-    return any(step == turn.step for one in row.inside for turn in one.turns)
+        return any(message in inner.messages for inner in row.inside)
+    return any(step == turn.step for inner in row.inside for turn in inner.turns)

@@ -32,54 +32,57 @@ def only_voters(view: DebugView, ui: UiState) -> bool:
     return len(view.future.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
 
 
-def default_nodes(future: Branch) -> tuple[NodeId, ...]:
+def default_nodes(branch: Branch) -> tuple[NodeId, ...]:
     """Return the nodes that are shown by default."""
-    voting = voters(future) if len(future.nodes) > SHOW_ALL_NODES_MAX else frozenset()
-    return tuple([node for node in future.nodes if node in voting]) or future.nodes
+    voting = voters(branch) if len(branch.nodes) > SHOW_ALL_NODES_MAX else frozenset()
+    return tuple([node for node in branch.nodes if node in voting]) or branch.nodes
 
 
 def columns(
-    view: DebugView, ui: UiState, future: Branch, first: int, width: int, involved: frozenset[NodeId]
+    view: DebugView, ui: UiState, branch: Branch, first: int, width: int, involved: frozenset[NodeId]
 ) -> Columns:
     """Lay out the visible nodes between cell `first` and `width`. `involved` holds the nodes of the selected row."""
-    shown = future.nodes
-    cut = sides(view, ui, future)
-    if only_voters(view, ui) and (voting := voters(future)):
+    shown = branch.nodes
+    partition = sides(view, ui, branch)
+    if only_voters(view, ui) and (voting := voters(branch)):
         shown = tuple([node for node in shown if node in voting or node in involved])
-    if cut is not None:
-        shown = tuple(sorted(shown, key=cut.of))
-    return lifelines.columns(shown, first, width, involved, len(future.nodes) - len(shown), cut)
+    if partition is not None:
+        shown = tuple(sorted(shown, key=partition.of))
+    return lifelines.columns(shown, first, width, involved, len(branch.nodes) - len(shown), partition)
 
 
-def sides(view: DebugView, ui: UiState, future: Branch) -> PartitionSides | None:
+def sides(view: DebugView, ui: UiState, branch: Branch) -> PartitionSides | None:
     """Return the partition by which columns are sorted, or None if they are sorted by number."""
-    found = partitions(future) if selection.debugger_state(ui).by_side else ()
+    candidates = partitions(branch) if selection.debugger_state(ui).by_side else ()
     step = selection.step(view, ui)
-    return next((cut for cut in reversed(found) if cut.began <= step), found[0] if found else None)
+    return next(
+        (partition for partition in reversed(candidates) if partition.began <= step),
+        candidates[0] if candidates else None,
+    )
 
 
 @lru_cache(maxsize=4)
-def voters(future: Branch) -> frozenset[NodeId]:
+def voters(branch: Branch) -> frozenset[NodeId]:
     """Return every node that was a voter in any reported membership."""
-    groups = [
+    memberships = [
         report.membership
-        for turn in future.story.turns
+        for turn in branch.story.turns
         for report in turn.reports
         if isinstance(report, MembershipChanged)
     ]
-    return frozenset([node for group in groups for node in (*group.voters, *group.outgoing)])
+    return frozenset([node for membership in memberships for node in (*membership.voters, *membership.outgoing)])
 
 
 @lru_cache(maxsize=4)
-def partitions(future: Branch) -> tuple[PartitionSides, ...]:
+def partitions(branch: Branch) -> tuple[PartitionSides, ...]:
     """Return the partitions that have distinct sides, oldest first."""
-    happenings = future.story.events
-    ends = {one.event.id: one.step for one in happenings if isinstance(one.event, FaultEnded)}
+    external_events = branch.story.events
+    ends = {external.event.id: external.step for external in external_events if isinstance(external.event, FaultEnded)}
     return tuple(
         [
-            PartitionSides(one.step, ends.get(one.event.id, _NEVER), parts)
-            for one in happenings
-            if isinstance(one.event, FaultBegan) and (parts := _sides(one.event.text, future.nodes))
+            PartitionSides(external.step, ends.get(external.event.id, _NEVER), parts)
+            for external in external_events
+            if isinstance(external.event, FaultBegan) and (parts := _sides(external.event.text, branch.nodes))
         ]
     )
 

@@ -16,23 +16,27 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     spans: list[Span] = []
     if row is not None and message_record is not None:
         sent = message_record.sent
-        which = (
+        position = (
             f" ({row.messages.index(number) + 1} of {len(row.messages)}, ← → to select)"
             if len(row.messages) > 1
             else ""
         )
-        spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (which, "dim")]
+        spans += [(" message ", "dim"), (f"m{number} {sent.sender} → {sent.receiver}", "text"), (position, "dim")]
     search = list[Span]()
-    futures = list[Span]()
-    found = selection.debugger_state(ui).found
+    branch_spans = list[Span]()
+    match_position = selection.debugger_state(ui).found
     if ui.filter:
-        search = [("   search ", "dim"), (ui.filter, "accent"), (f" {found}" if found else "", "text")]
-    if len(view.futures) > 1:
-        futures = [
-            ("   branches ", "dim"),
-            *((f"{one.name} ", "marked" if one.name == view.now else "text") for one in view.futures),
+        search = [
+            ("   search ", "dim"),
+            (ui.filter, "accent"),
+            (f" {match_position}" if match_position else "", "text"),
         ]
-        futures += [(f"  {view.now}: {view.future.deed}", "text")] if view.future.deed else []
-    if not found and width_of([*spans, *search, *futures]) > width:
+    if len(view.futures) > 1:
+        branch_spans = [
+            ("   branches ", "dim"),
+            *((f"{branch.name} ", "marked" if branch.name == view.now else "text") for branch in view.futures),
+        ]
+        branch_spans += [(f"  {view.now}: {view.future.deed}", "text")] if view.future.deed else []
+    if not match_position and width_of([*spans, *search, *branch_spans]) > width:
         search = []
-    return fit([[*spans, *search, *futures] or [("", "")]], width, height, ascii=ui.ascii)
+    return fit([[*spans, *search, *branch_spans] or [("", "")]], width, height, ascii=ui.ascii)

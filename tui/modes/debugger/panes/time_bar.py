@@ -18,12 +18,12 @@ from tui.widgets.log_cells import term_style
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`: digits are terms, `▒` no leader, `┼` a fault, `●` the selection."""
-    future = view.future
+    branch = view.future
     at_us = selection.at_us(view, ui)
-    times = f" {at_us / 1e6:.3f} of {future.length_us / 1e6:.1f} s "
+    times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
     cells = max(1, width - len(times) - 1)
-    line = list(_line_of_leaders(future, cells, ui.filter))
-    line[_cell(at_us, future.length_us, cells)] = ("●", "marked")
+    line = list(_line_of_leaders(branch, cells, ui.filter))
+    line[_cell(at_us, branch.length_us, cells)] = ("●", "marked")
     return fit([((" ", ""), *line, (times, "text"))], width, height, ascii=ui.ascii)
 
 
@@ -32,29 +32,31 @@ def _cell(at_us: int, length_us: int, cells: int) -> int:
 
 
 @lru_cache(maxsize=8)
-def _line_of_leaders(future: Branch, cells: int, search: str) -> tuple[Span, ...]:
+def _line_of_leaders(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
     """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
-    story = future.story
-    steps = {turn.step: turn.at_us for turn in story.changes("role")}
-    steps |= {one.step: one.event.at_us for one in story.events if isinstance(one.event, ProcessChanged)}
-    leads = [(steps[step], _highest_term_led(future, step)) for step in sorted(steps)]
+    trace = branch.story
+    steps = {turn.step: turn.at_us for turn in trace.changes("role")}
+    steps |= {
+        external.step: external.event.at_us for external in trace.events if isinstance(external.event, ProcessChanged)
+    }
+    leads = [(steps[step], _highest_term_led(branch, step)) for step in sorted(steps)]
     line: list[Span] = [("▒", "warn")] * cells
-    spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (future.length_us, 0)])]
+    spans = [(began, until, term) for (began, term), (until, _) in pairwise([*leads, (branch.length_us, 0)])]
     for began_us, until_us, term in sorted(spans, key=lambda span: not span[2]):
-        first = _cell(began_us, future.length_us, cells)
-        last = _cell(until_us, future.length_us, cells)
+        first = _cell(began_us, branch.length_us, cells)
+        last = _cell(until_us, branch.length_us, cells)
         for cell in range(first, last + 1):
             line[cell] = ("━", term_style(term)) if term else ("▒", "warn")
     for (_, before), (at_us, term) in pairwise([(0, 0), *leads]):
         if term and term != before:
-            line[min(cells - 1, _cell(at_us, future.length_us, cells) + 1)] = (str(term % 10), term_style(term))
-    begun = [one.event.at_us for one in story.events if isinstance(one.event, FaultBegan)]
-    for at_us in matches.times(future, search) if search else begun:
-        line[_cell(at_us, future.length_us, cells)] = ("┼", "title")
+            line[min(cells - 1, _cell(at_us, branch.length_us, cells) + 1)] = (str(term % 10), term_style(term))
+    fault_times = [external.event.at_us for external in trace.events if isinstance(external.event, FaultBegan)]
+    for at_us in matches.times(branch, search) if search else fault_times:
+        line[_cell(at_us, branch.length_us, cells)] = ("┼", "title")
     return tuple(line)
 
 
-def _highest_term_led(future: Branch, step: int) -> int:
+def _highest_term_led(branch: Branch, step: int) -> int:
     """Return the highest term that has a leader at `step`, or 0."""
-    nodes = (lifelines.node_at_step(future.story, node, step) for node in future.nodes)
+    nodes = (lifelines.node_at_step(branch.story, node, step) for node in branch.nodes)
     return max((node.term for node in nodes if node.state == "leader"), default=0)

@@ -17,18 +17,18 @@ _NAME_FROM = 140
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, omitting the parts that do not fit."""
     state = ui.of(DebuggerState)
-    future = view.future
-    at = format_seconds(selection.at_us(view, ui)) if future.rows else ""
+    branch = view.future
+    at = format_seconds(selection.at_us(view, ui)) if branch.rows else ""
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
-        [(f"step {selection.step(view, ui):,}", "title"), (f" of {future.steps:,}" if future.over else " …", "dim")],
+        [(f"step {selection.step(view, ui):,}", "title"), (f" of {branch.steps:,}" if branch.over else " …", "dim")],
         [(at, "text")],
         *(
             []
             if view.living or state.is_timeline_tab
-            else [[("branch ", "dim"), (future.name, "title" if future.parent else "text")]]
+            else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
         ),
-        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(len(future.nodes), "node"), "dim")]]),
+        *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(len(branch.nodes), "node"), "dim")]]),
     ]
     tabs = tab_spans(ui, width) if state.is_timeline_tab else []
     room = width - width_of(tabs) - bool(tabs)

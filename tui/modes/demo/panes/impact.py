@@ -37,27 +37,29 @@ class Impact(msgspec.Struct, frozen=True):
     style: str
 
 
-def impact_of(run: RunView, wanted: LargeNumber | None = None) -> Impact | None:
-    """Return the run's impact, or None if there is nothing to count yet. `wanted` is the spec's demo counter."""
-    if wanted is not None:
-        number = headline_number(run, wanted) if run.went_ns else None
+def impact_of(run: RunView, demo_counter: LargeNumber | None = None) -> Impact | None:
+    """Return the run's impact, or None if there is nothing to count yet. `demo_counter` is the spec's demo counter."""
+    if demo_counter is not None:
+        number = headline_number(run, demo_counter) if run.went_ns else None
         style = VERDICT_STYLES[run.outcome.verdict] if run.outcome is not None else "text"
-        return None if number is None else Impact(number, wanted.title, style)
+        return None if number is None else Impact(number, demo_counter.title, style)
     if run.outcome is not None:
-        found = run.outcome.violations.count
-        return Impact(found, f"violation{'' if found == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict])
+        violations = run.outcome.violations.count
+        return Impact(
+            violations, f"violation{'' if violations == 1 else 's'} found", VERDICT_STYLES[run.outcome.verdict]
+        )
     return _impact_from_counters(run) or _impact_from_rows(run) if run.went_ns else None
 
 
 def _impact_from_counters(run: RunView) -> Impact | None:
     """Return the first whole-number counter that has a `bad` condition."""
     for counter, cell in zip(run.view.counter, run.counters, strict=True):
-        found = _WHOLE_NUMBER.match(format_cell(cell.compared))
-        if counter.bad and found is not None:
+        match = _WHOLE_NUMBER.match(format_cell(cell.compared))
+        if counter.bad and match is not None:
             style = "warn" if rank_of(counter, cell.compared) < 0 else "text"
             return Impact(
-                int(found["number"]),
-                f"{found['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
+                int(match["number"]),
+                f"{match['unit'] and '% '}{counter.title} ({describe_allowed_values(counter.bad)})",
                 style,
             )
     return None
@@ -79,10 +81,10 @@ def _impact_from_rows(run: RunView) -> Impact | None:
 
 def recording_label(run_dir: str) -> str:
     """Return a label such as "recorded 23 Dec 09:12" from the timestamp in a run directory's name."""
-    found = _TIME_OF_RUN.match(PurePath(run_dir).name)
-    if found is None or not 1 <= int(found[1]) <= len(_MONTHS):
+    match = _TIME_OF_RUN.match(PurePath(run_dir).name)
+    if match is None or not 1 <= int(match[1]) <= len(_MONTHS):
         return "recorded"
-    return f"recorded {int(found[2])} {_MONTHS[int(found[1]) - 1]} {found[3]}:{found[4]}"
+    return f"recorded {int(match[2])} {_MONTHS[int(match[1]) - 1]} {match[3]}:{match[4]}"
 
 
 def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
@@ -93,9 +95,9 @@ def side_lines(view: IncidentView, side: str) -> list[list[Span]]:
         status = run.outcome.verdict  # the violation count is shown below
     elif run is not None and run.phase == "running" and not run.lost:
         status, style = ("FROZEN", "warn") if run.stood_ns else ("running", style)  # omit the elapsed time
-    wanted = view.card.demo.counter if view.card is not None and view.card.demo is not None else None
-    found = impact_of(run, wanted) if run is not None else None
+    demo_counter = view.card.demo.counter if view.card is not None and view.card.demo is not None else None
+    impact = impact_of(run, demo_counter) if run is not None else None
     heading: list[Span] = [(f"{NAMES[side]}  ", "heading"), (status, style)]
-    if found is None:
+    if impact is None:
         return [heading, *([] for _ in range(LINES - 1))]
-    return [heading, *([(line, found.style)] for line in large(found.number)), [(found.of, "text")]]
+    return [heading, *([(line, impact.style)] for line in large(impact.number)), [(impact.of, "text")]]

@@ -23,18 +23,18 @@ Lines = list[list[Span]]
 def lanes(runs: Sequence[RunView], widths: Sequence[int], height: int) -> list[Lines]:
     """Render each run in at most `height` lines, double-spaced if there is room."""
     horizon = horizon_ns(runs)
-    found = [_lines_of_run(run, width, height, horizon) for run, width in zip(runs, widths, strict=True)]
-    if all(2 * len(lines) <= height + 1 for lines in found):
-        return [[part for line in lines for part in (line, [])] for lines in found]
-    return found
+    lines_by_run = [_lines_of_run(run, width, height, horizon) for run, width in zip(runs, widths, strict=True)]
+    if all(2 * len(lines) <= height + 1 for lines in lines_by_run):
+        return [[part for line in lines for part in (line, [])] for lines in lines_by_run]
+    return lines_by_run
 
 
 def _lines_of_run(run: RunView, width: int, height: int, horizon: int) -> Lines:
     scale = Scale(run, width - LABEL_CELLS, horizon)
-    group: dict[str, list[FaultSeen]] = {}
+    faults_by_label: dict[str, list[FaultSeen]] = {}
     for fault in merge_typed_words(run.faults):
-        group.setdefault(fault_as_command(run, fault), []).append(fault)
-    lines = [_fault_lane(label, faults, scale) for label, faults in [*group.items()][-FAULTS_MAX:]]
+        faults_by_label.setdefault(fault_as_command(run, fault), []).append(fault)
+    lines = [_fault_lane(label, faults, scale) for label, faults in [*faults_by_label.items()][-FAULTS_MAX:]]
     readers = (
         {member.name for member in run.opened.processes if member.app.endswith("dump")}
         if run.opened is not None
@@ -70,8 +70,8 @@ def _label(text: str, style: str) -> list[Span]:
 
 def _fault_lane(label: str, group: Sequence[FaultSeen], scale: Scale) -> list[Span]:
     """Render faults with the same label on one line, followed by the longest duration if it fits."""
-    do = group[0].do
-    spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(do), "warn")
+    kind = group[0].do
+    spans = _label(label if len(label) < LABEL_CELLS else short_fault_name(kind), "warn")
     cells = [" "] * scale.cells
     for fault in group:
         begin = scale.place(fault.landed_ns)

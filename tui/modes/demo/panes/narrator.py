@@ -47,6 +47,7 @@ def _sentence(view: IncidentView, ui: UiState) -> Sentence:
 
 
 def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
+    """Describe one run: the spec's caption if one applies, else its progress or its verdict."""
     run = view.runs.get(side)
     if side in view.waiting:
         return (
@@ -72,9 +73,9 @@ def _sentence_of_side(view: IncidentView, side: str) -> Sentence:
     if run.outcome is None:
         return f"The {variant_name(side)} run ended without a verdict: {run.lost}. {RETRY_HINT}", "warn"
     verdict = run.outcome.verdict
-    found = run.outcome.violations
-    if verdict == "FAIL" and found.evidence:
-        return f"{count(found.count, 'violation')}. First: {found.evidence[0].text}", "bad"
+    violations = run.outcome.violations
+    if verdict == "FAIL" and violations.evidence:
+        return f"{count(violations.count, 'violation')}. First: {violations.evidence[0].text}", "bad"
     if verdict == "PASS":
         return "The run passed the same test with no violations.", "good"
     return f"The {variant_name(side)} run is inconclusive ({verdict}). {RETRY_HINT}", "warn"
@@ -89,5 +90,5 @@ def _sentence_of_lesson(view: IncidentView) -> Sentence:
         run = view.runs.get(side)
         if run is None or not run.over:
             return f"The {variant_name(side)} run has not finished yet.", "dim"
-    broken, canonical = (_sentence_of_side(view, side) for side in SIDES)
-    return broken if broken[1] == "warn" else canonical
+    broken, fixed = (_sentence_of_side(view, side) for side in SIDES)
+    return broken if broken[1] == "warn" else fixed

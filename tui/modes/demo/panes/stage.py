@@ -39,6 +39,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
+    """Lay out the opening question and its candidate answers."""
     question = card.questions
     if question.headline:
         return _with_blank_lines([*_question_texts(card, width), *_answers(question.guesses, width)], height - 1)
@@ -50,6 +51,7 @@ def _question(view: IncidentView, card: IncidentCard, ui: UiState, width: int, h
 
 
 def _broken(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
+    """Lay out the broken run: its impact number and its diagram or timeline."""
     texts = _question_texts(card, width)
     # A small terminal omits the headline to leave room for the diagram.
     question = [(), *chain(*texts)] if height > SMALL else [*chain(*texts[1:])]
@@ -60,18 +62,20 @@ def _broken(view: IncidentView, card: IncidentCard, ui: UiState, width: int, hei
 
 
 def _remedies(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
-    found = [_line("Root cause:", "dim"), *_correct_answers(card.questions.causes, width)]
+    """Lay out the root cause and the candidate fixes."""
+    cause_lines = [_line("Root cause:", "dim"), *_correct_answers(card.questions.causes, width)]
     if card.questions.guess:
-        found = [
+        cause_lines = [
             *_text(card.questions.guess, "dim", width),
             *_correct_answers(card.questions.guesses, width),
             *_correct_cause(card, width),
         ]
     question = [_line("Which change is the fix?", "title")]
-    return _with_blank_lines([found, question, *_answers(card.questions.remedies, width)], height)
+    return _with_blank_lines([cause_lines, question, *_answers(card.questions.remedies, width)], height)
 
 
 def _canonical(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
+    """Lay out the fixed run beside the broken run, below the settings that changed."""
     changed = _changed_settings(view, width, "Changed: ")
     numbers = _impact_of_both_sides(view, width)
     above = [(), *changed, *numbers] if height > SMALL else [*changed, *numbers[1:]]
@@ -81,11 +85,12 @@ def _canonical(view: IncidentView, card: IncidentCard, ui: UiState, width: int, 
 
 
 def _lesson(view: IncidentView, card: IncidentCard, ui: UiState, width: int, height: int) -> Lines:
-    helps = [*_correct_answers(card.questions.remedies, width), *_changed_settings(view, width, "   Changed: ")]
-    happened = _text("; ".join(card.happened), "dim", width, lead="See also: ") if card.happened else []
+    """Lay out the impact of both runs, the fix and the lesson."""
+    fix = [*_correct_answers(card.questions.remedies, width), *_changed_settings(view, width, "   Changed: ")]
+    references = _text("; ".join(card.happened), "dim", width, lead="See also: ") if card.happened else []
     return [
         *_impact_of_both_sides(view, width),
-        *_with_blank_lines([helps, _text(card.lesson, "title", width, lines_max=6), happened], height - LINES - 2),
+        *_with_blank_lines([fix, _text(card.lesson, "title", width, lines_max=6), references], height - LINES - 2),
     ]
 
 
@@ -123,8 +128,8 @@ def _changed_settings(view: IncidentView, width: int, label: str) -> Lines:
 
 
 def _correct_cause(card: IncidentCard, width: int) -> Lines:
-    right = next(answer.text for answer in card.questions.causes if answer.right)
-    return _text(right, "dim", width, lead="   Cause: ")
+    cause = next(answer.text for answer in card.questions.causes if answer.right)
+    return _text(cause, "dim", width, lead="   Cause: ")
 
 
 # ---- texts -----------------------------------------------------------------------------------------------------------
@@ -150,9 +155,9 @@ def _answers(answers: Sequence[Answer], width: int) -> list[Lines]:
 def _correct_answers(answers: Sequence[Answer], width: int) -> Lines:
     return [
         row
-        for i, one in enumerate(answers)
-        if one.right
-        for row in _text(one.text, "title", width, f"{letter_of(i)}  ", "good")
+        for i, answer in enumerate(answers)
+        if answer.right
+        for row in _text(answer.text, "title", width, f"{letter_of(i)}  ", "good")
     ]
 
 
@@ -180,9 +185,9 @@ def _drawing_by_side(
     """
     started = {side: view.runs[side] for side in sides if side in view.runs and view.runs[side].went_ns}
     runs = list(started.values())
-    own = [drawing(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
+    diagrams = [drawing(run, runs, ui.changed(IncidentState, process=""), width, height) for run in runs]
     # A row may use the spare cell to the right of its column.
-    shown = [drawn for drawn in own if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
+    shown = [drawn for drawn in diagrams if drawn is not None and all(width_of(row) <= width + 1 for row in drawn)]
     if is_timeline := len(shown) < len(runs):
         shown = lanes(runs, [width] * len(runs), height - 1)  # one row is for the legend
     return {**dict.fromkeys(sides, ()), **dict(zip(started, shown, strict=True))}, is_timeline
@@ -199,9 +204,9 @@ def _impact_of_both_sides(view: IncidentView, width: int) -> Lines:
 
 
 def _two_columns(columns: Sequence[Sequence[Sequence[Span]]], width: int) -> Lines:
-    found: Lines = []
+    lines: Lines = []
     for left, right in zip_longest(*columns, fillvalue=()):
         spans = list(fit([_indented(left)], width // 2, 1)[0])
         spans.append((" " * (width // 2 - width_of(spans)), ""))
-        found.append((*spans, *_indented(right)))
-    return found
+        lines.append((*spans, *_indented(right)))
+    return lines

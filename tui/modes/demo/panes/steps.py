@@ -31,13 +31,15 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the steps with the current one highlighted, and the recording date if there is one."""
     state = ui.of(DemoState)
     view = visible_view(view, ui)
-    now = state.step if state.stops else ""
-    steps: list[Span] = [(f"{NAMES[step]}   ", "title" if step == now else "faint") for step in DemoState.STEPS]
-    old = "" if now == DemoState.STEPS[0] else _date_if_recorded(view)
-    if MARGIN + width_of(steps) + len(old) >= width:  # the recording label takes priority
+    current_step = state.step if state.stops else ""
+    steps: list[Span] = [
+        (f"{NAMES[step]}   ", "title" if step == current_step else "faint") for step in DemoState.STEPS
+    ]
+    recording = "" if current_step == DemoState.STEPS[0] else _date_if_recorded(view)
+    if MARGIN + width_of(steps) + len(recording) >= width:  # the recording label takes priority
         steps = [step for step in steps if step[1] == "title"]
-    gap = max(0, width - MARGIN - width_of(steps) - len(old) - 1)
-    return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (old, "warn")]], width, height, ascii=ui.ascii)
+    gap = max(0, width - MARGIN - width_of(steps) - len(recording) - 1)
+    return fit([[(" " * MARGIN, ""), *steps, (" " * gap, ""), (recording, "warn")]], width, height, ascii=ui.ascii)
 
 
 def visible_view(view: IncidentView, ui: UiState) -> IncidentView:
@@ -75,15 +77,18 @@ def next_row(view: IncidentView, ui: UiState) -> Row:
 
 
 def _readiness(view: IncidentView, demo: DemoState) -> Span:
+    """Describe the current run's progress, or whether the next step's run is ready to start."""
     if demo.step in SIDES:
         return _end_of_present_run(view, demo.step)
-    coming = next((side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), "")
-    run = view.runs.get(coming)
-    if not coming or (run is not None and run.went_ns and not view.is_from_earlier_session(coming)):
+    next_side = next(
+        (side for side in SIDES if DemoState.STEPS.index(side) == DemoState.STEPS.index(demo.step) + 1), ""
+    )
+    run = view.runs.get(next_side)
+    if not next_side or (run is not None and run.went_ns and not view.is_from_earlier_session(next_side)):
         return "", ""
     if run is not None and run.phase == "waiting":
         return " · ready", "good"
-    if not (coming in view.waiting and view.going):
+    if not (next_side in view.waiting and view.going):
         return " · starting", "warn"
     return f" · {after_broken(view, brief=True)}", "warn"
 

@@ -24,12 +24,12 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         (f"{demo.at + 1} of {len(demo.stops)}", "title"),
     ]
     minutes, seconds = divmod(abs(demo.left_s), 60)
-    over = demo.left_s < 0
+    is_overrun = demo.left_s < 0
     right: list[Span] = [
-        (f"{minutes}:{seconds:02} {'over' if over else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
+        (f"{minutes}:{seconds:02} {'over' if is_overrun else 'left'} ", "warn" if demo.left_s <= SOON_S else "dim")
     ]
-    known = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
-    if known and view.card is not None and view.card.slug == demo.slug:
+    is_revealed = DemoState.STEPS.index(demo.step) >= DemoState.STEPS.index("remedies")
+    if is_revealed and view.card is not None and view.card.slug == demo.slug:
         name: list[Span] = [(" │ ", "faint"), (view.card.title, "text")]
         left += name if width_of(left) + width_of(name) + width_of(right) < width else []
     gap = max(1, width - width_of(left) - width_of(right))

@@ -12,7 +12,7 @@ from tui.widgets.drawing.spans import fit, wrapped
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the latest hint, then the alerts (newest first), then the older hints."""
-    hints = [_hint(one, width) for one in reversed(view.hints)]
+    hints = [_hint(hint_entry, width) for hint_entry in reversed(view.hints)]
     hint = [*chain(*hints[:1])]
     if not view.pages:
         description = wrapped(
@@ -52,17 +52,22 @@ def _newest_page(view: DrillView, newest: Page) -> Row:
             (ago, "dim"),
             (f"   cleared in batch {last_scored.number}", "good"),
         )
-    which = "acked" if len(view.pages) == 1 else "first page acked"
+    ack_text = "acked" if len(view.pages) == 1 else "first page acked"
     return (
         (" ▲ ", "bad"),
         (newest.name, "bad"),
         (ago, "dim"),
-        (f"   {which} after {format_minutes(view.taken_s - view.pages[0].at_s)}", "good"),
+        (f"   {ack_text} after {format_minutes(view.taken_s - view.pages[0].at_s)}", "good"),
     )
 
 
-def _hint(one: Hint, width: int) -> list[Row]:
-    return wrapped(one.text, width - 2, "accent", f" {one.by[:1].upper()}{one.by[1:]}: " if one.by else " Hint: ")
+def _hint(hint_entry: Hint, width: int) -> list[Row]:
+    return wrapped(
+        hint_entry.text,
+        width - 2,
+        "accent",
+        f" {hint_entry.by[:1].upper()}{hint_entry.by[1:]}: " if hint_entry.by else " Hint: ",
+    )
 
 
 def _older_page(page: Page, width: int) -> list[Row]:

@@ -20,25 +20,25 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     newest = view.batches[-1]
     if not view.in_progress:
-        after = ""
+        status = ""
     elif newest.state == "work":
-        after = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
+        status = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
     elif view.measuring:
-        after = "comparison batch running "
+        status = "comparison batch running "
     elif view.held:
-        after = "held by the instructor "
+        status = "held by the instructor "
     elif newest.number == view.batches_max or (view.declared and view.recovered):
-        after = "last batch "
+        status = "last batch "
     else:
-        after = f"next batch in {view.next_s:.0f} s "
+        status = f"next batch in {view.next_s:.0f} s "
     shown_batch = view.shown_batch(ui.of(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):
-        here = shown_batch is not None and batch.number == shown_batch.number
-        one: list[Span] = [(f"{batch.number} ", "cursor" if here else "dim"), batch_status(batch), ("  ", "")]
-        if width_of([*one, *shown]) + len(after) + 12 > width:
+        is_shown = shown_batch is not None and batch.number == shown_batch.number
+        spans: list[Span] = [(f"{batch.number} ", "cursor" if is_shown else "dim"), batch_status(batch), ("  ", "")]
+        if width_of([*spans, *shown]) + len(status) + 12 > width:
             break
-        shown = [*one, *shown]
+        shown = [*spans, *shown]
     row: list[Span] = [(" batches  ", "dim"), *shown]
-    gap = max(1, width - width_of(row) - len(after))
-    return fit([[*row, (" " * gap, ""), (after, "dim")]], width, height, ascii=ui.ascii)
+    gap = max(1, width - width_of(row) - len(status))
+    return fit([[*row, (" " * gap, ""), (status, "dim")]], width, height, ascii=ui.ascii)

@@ -13,30 +13,30 @@ from tui.widgets.drawing.spans import fit, wrapped
 
 def names(view: DrillView) -> list[str]:
     """Return the key that identifies each change in the selection."""
-    return [f"{one.at_s} {one.text}" for one in view.changes]
+    return [f"{change.at_s} {change.text}" for change in view.changes]
 
 
 def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
-    known = names(view)
-    return known.index(state.name) if state.name in known else len(known) - 1
+    keys = names(view)
+    return keys.index(state.name) if state.name in keys else len(keys) - 1
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if not view.changes:
         return fit([((" No changes. Press m to change a setting.", "dim"),)], width, height, ascii=ui.ascii)
-    at = selected_index(view, ui)
+    selected = selected_index(view, ui)
     focused = is_focused(ui, "changes")
-    each = [_lines(change, width, marked=focused and i == at) for i, change in enumerate(view.changes)]
-    return fit(blocks_around(each, at, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
+    blocks = [_lines(change, width, marked=focused and i == selected) for i, change in enumerate(view.changes)]
+    return fit(blocks_around(blocks, selected, height, overflow_key(ui, "changes")), width, height, ascii=ui.ascii)
 
 
-def _lines(one: Change, width: int, *, marked: bool) -> list[Row]:
-    when = f"{'▸' if marked else ' '}{format_minutes(one.at_s):>5}  "
-    who = f"{one.who}  "
-    first, *more = wrapped(one.text, width - 1, "text+cursor" if marked else "text", when + who)
+def _lines(change: Change, width: int, *, marked: bool) -> list[Row]:
+    when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
+    author = f"{change.who}  "
+    first, *more = wrapped(change.text, width - 1, "text+cursor" if marked else "text", when + author)
     return [
-        ((when, "cursor" if marked else "dim"), (who, "accent" if one.author == "trainee" else "warn"), first[1]),
+        ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),
         *more,
     ]

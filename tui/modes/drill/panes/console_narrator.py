@@ -1,4 +1,7 @@
-"""Suggests the trainee's next step, using only information that is visible on the console."""
+"""Suggests the trainee's next step, using only information that is visible on the console.
+
+A "harmed" batch had customer impact. A "strained" batch is not scored, because the host was overloaded.
+"""
 
 from __future__ import annotations
 

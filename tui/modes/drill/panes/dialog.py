@@ -45,18 +45,18 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     return fit(shown, width, height, ascii=ui.ascii)
 
 
-def _diagnosis_rows(view: DrillView, place: int, width: int, *, marked: bool) -> list[Row]:
-    answer = view.answers[place]
-    kept = place == view.diagnosed
-    lead = f"{'▸' if marked else ' '}{LETTERS[place]} {'●' if kept else ' '} "
+def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) -> list[Row]:
+    answer = view.answers[index]
+    is_submitted = index == view.diagnosed
+    lead = f"{'▸' if marked else ' '}{LETTERS[index]} {'●' if is_submitted else ' '} "
     return wrapped(
-        answer, width - 2, "title+cursor" if marked else "accent" if kept else "text", lead, "key", lines_max=3
+        answer, width - 2, "title+cursor" if marked else "accent" if is_submitted else "text", lead, "key", lines_max=3
     )
 
 
 def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
     """Render the trainee's summary and pinned evidence, which are not selectable."""
-    words = wrapped(
+    summary = wrapped(
         view.words or "none (press w to write one for the post-mortem)",
         width - 2,
         "text" if view.words else "dim",
@@ -64,22 +64,25 @@ def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
         lines_max=2,
     )
     pinned = ", ".join(view.pinned) or "none (press e on a log line to pin its file)"
-    return [(), *words, ((" Evidence  ", "dim"), (pinned, "text" if view.pinned else "dim"))]
+    return [(), *summary, ((" Evidence  ", "dim"), (pinned, "text" if view.pinned else "dim"))]
 
 
 def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, marked: bool) -> list[Row]:
     """Render a setting's values, with the current one marked, followed by its description."""
-    over = "+cursor" if marked else ""
+    highlight = "+cursor" if marked else ""
     spans: list[Span] = [
         ("▸" if marked else " ", "cursor" if marked else ""),
-        (setting.name, f"title{over}"),
+        (setting.name, f"title{highlight}"),
         ("  ", ""),
     ]
     wanted = state.value if marked else ""
     for value in setting.values:
-        now = value == setting.now
+        is_current = value == setting.now
         text = f"[{value}]" if value == wanted else f" {value} "
-        spans += [(text, "key" if value == wanted else "text" if now else "dim"), ("● " if now else " ", "accent")]
+        spans += [
+            (text, "key" if value == wanted else "text" if is_current else "dim"),
+            ("● " if is_current else " ", "accent"),
+        ]
     spans.append(("  applies immediately" if setting.hot else "  applies next batch", "warn" if setting.hot else "dim"))
     return [tuple(spans), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 

@@ -21,8 +21,8 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
 def lines(view: DrillView, ui: UiState) -> tuple[ObservedLine, ...]:
     """Return the log lines that match the filters."""
-    seen = _batch_lines(view, ui)
-    return seen.matching(ui.filter, ui.of(DrillState).process)
+    observation = _batch_lines(view, ui)
+    return observation.matching(ui.filter, ui.of(DrillState).process)
 
 
 def _batch_lines(view: DrillView, ui: UiState) -> BatchObservation:
@@ -39,8 +39,8 @@ def selected_index(view: DrillView, ui: UiState) -> int:
 
 def line(view: DrillView, ui: UiState) -> ObservedLine | None:
     """Return the selected line, or None."""
-    found = lines(view, ui)
-    return found[selected_index(view, ui)] if found else None
+    matches = lines(view, ui)
+    return matches[selected_index(view, ui)] if matches else None
 
 
 def followable_id(view: DrillView, ui: UiState) -> str:
@@ -52,17 +52,17 @@ def followable_id(view: DrillView, ui: UiState) -> str:
     picked = line(view, ui)
     if picked is None:
         return ""
-    seen = _batch_lines(view, ui)
-    processes = {one.name for one in seen.processes} | {one.process for one in seen.lines}
+    observation = _batch_lines(view, ui)
+    processes = {entry.name for entry in observation.processes} | {entry.process for entry in observation.lines}
     names: list[tuple[bool, bool, int, str]] = []
     for value in dict.fromkeys(part for found in _VALUE.findall(picked.text) for part in (found, *found.split("/"))):
-        others = seen.matching(value)
-        logged_by = {one.process for one in others}
+        others = observation.matching(value)
+        logged_by = {entry.process for entry in others}
         if (
             len(value) > 1
             and value != ui.filter
             and len(logged_by) > 1
-            and len(others) <= len(seen.lines) * ID_SHARE_MAX
+            and len(others) <= len(observation.lines) * ID_SHARE_MAX
         ):
             names.append((bool(re.search("[a-z]", value, re.IGNORECASE)), value not in processes, len(others), value))
     return max(names)[-1] if names else ""
@@ -70,44 +70,48 @@ def followable_id(view: DrillView, ui: UiState) -> str:
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the lines around the selection. The selected line is wrapped; the others are truncated."""
-    found = lines(view, ui)
-    seen = _batch_lines(view, ui)
-    if not found:
-        return fit([((_why_log_is_empty(view, ui, seen), "dim"),)], width, height, ascii=ui.ascii)
+    matches = lines(view, ui)
+    observation = _batch_lines(view, ui)
+    if not matches:
+        return fit([((_why_log_is_empty(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
     at = selected_index(view, ui)
-    picked = _chosen_rows(seen, found[at], width) if is_focused(ui, "log") else [_row(seen, found[at], marked=False)]
-    shown = window_around(len(found), at, max(1, height + 1 - len(picked)))
+    picked = (
+        _chosen_rows(observation, matches[at], width)
+        if is_focused(ui, "log")
+        else [_row(observation, matches[at], marked=False)]
+    )
+    shown = window_around(len(matches), at, max(1, height + 1 - len(picked)))
     return fit(
-        [*chain(*(picked if i == at else [_row(seen, found[i], marked=False)] for i in shown))],
+        [*chain(*(picked if i == at else [_row(observation, matches[i], marked=False)] for i in shown))],
         width,
         height,
         ascii=ui.ascii,
     )
 
 
-def _chosen_rows(seen: BatchObservation, one: ObservedLine, width: int) -> list[Row]:
+def _chosen_rows(observation: BatchObservation, entry: ObservedLine, width: int) -> list[Row]:
     """Render the selected line, wrapped with a hanging indent."""
-    row = _row(seen, one, marked=True)
+    row = _row(observation, entry, marked=True)
     if width_of(row) <= width:
         return [row]
-    first, *more = wrapped(one.text, width, "text+cursor", " " * TEXT_CELL, "", CHOSEN_LINES_MAX)
+    first, *more = wrapped(entry.text, width, "text+cursor", " " * TEXT_CELL, "", CHOSEN_LINES_MAX)
     lead = row[:-2]
     verb, style = row[-2]
     text = first[-1][0]
     return [(*lead, (text[: len(verb)], style), (text[len(verb) :], "text+cursor")), *more]
 
 
-def _row(seen: BatchObservation, one: ObservedLine, *, marked: bool) -> Row:
-    over = "+cursor" if marked else ""
-    verb, _, rest = one.text.partition("=")
-    verb, _, name = verb.rpartition(" ") if rest else (one.text, "", "")
+def _row(observation: BatchObservation, entry: ObservedLine, *, marked: bool) -> Row:
+    highlight = "+cursor" if marked else ""
+    verb, _, rest = entry.text.partition("=")
+    verb, _, name = verb.rpartition(" ") if rest else (entry.text, "", "")
     fields = f" {name}={rest}" if rest else ""
     return (
         ("▸" if marked else " ", "cursor" if marked else ""),
-        (f"{_clock(seen.at_s(one)):>9}  ", "dim"),
-        (f"{one.process:<{NAME_CELLS}}", f"accent{over}"),
-        (verb, f"title{over}"),
-        (fields, f"text{over}"),
+        (f"{_clock(observation.at_s(entry)):>9}  ", "dim"),
+        (f"{entry.process:<{NAME_CELLS}}", f"accent{highlight}"),
+        (verb, f"title{highlight}"),
+        (fields, f"text{highlight}"),
     )
 
 
@@ -117,13 +121,13 @@ def _clock(at_s: float) -> str:
     return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
 
-def _why_log_is_empty(view: DrillView, ui: UiState, seen: BatchObservation) -> str:
-    if not seen.lines:
+def _why_log_is_empty(view: DrillView, ui: UiState, observation: BatchObservation) -> str:
+    if not observation.lines:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches
             else " No log lines in this batch yet. Press ← for the previous batch."
         )
     process = ui.of(DrillState).process
-    whose = f" No lines from {process}" if process else " No lines"
-    return f"{whose}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."
+    prefix = f" No lines from {process}" if process else " No lines"
+    return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."

@@ -8,16 +8,16 @@ from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DEBRIEF_PANES, PANES, Batch, DebriefedBatch, DrillView
 from tui.state import Row, Span, UiState
 
-# Glyph and style for each batch state.
+# Glyph and style for each batch state: "work" is running, "harmed" has customer impact, "strained" is not scored.
 BATCH_GLYPHS = {"work": ("▸", "accent"), "clean": ("✓", "good"), "harmed": ("✖", "bad"), "strained": ("?", "dim")}
 
 
 def batch_status(batch: Batch | DebriefedBatch) -> Span:
     """Return a batch's status: `✓` clean, `✖10` violations, `↓40%` low throughput only, or `?` not scored."""
-    sign, style = BATCH_GLYPHS[batch.state]
+    glyph, style = BATCH_GLYPHS[batch.state]
     if batch.state == "harmed" and not batch.violations:
         return f"↓{batch.served:.0%}", style
-    return f"{sign}{batch.violations}" if batch.state == "harmed" else sign, style
+    return f"{glyph}{batch.violations}" if batch.state == "harmed" else glyph, style
 
 
 def format_minutes(seconds: float) -> str:

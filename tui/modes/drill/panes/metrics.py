@@ -39,11 +39,15 @@ def sorted_metrics(view: DrillView) -> list[Metric]:
     names = dict.fromkeys(name for batch in batches for name in batch.seen.counts)
     baseline = _baseline_batches(view)
     last = next(reversed(view.completed_batches), None)
-    now = batches[-1] if batches and batches[-1].state == "work" else None
+    running = batches[-1] if batches and batches[-1].state == "work" else None
     # The counts of a running batch are incomplete, so only an excess is a deviation.
-    off = {name: max(0.0, _deviation(name, baseline, now)) or _deviation(name, baseline, last) for name in names}
-    found = [Metric(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), off[name]) for name in names]
-    return sorted(found, key=lambda figure: (-abs(figure.off), _by_number(figure.name)))
+    deviation = {
+        name: max(0.0, _deviation(name, baseline, running)) or _deviation(name, baseline, last) for name in names
+    }
+    all_metrics = [
+        Metric(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), deviation[name]) for name in names
+    ]
+    return sorted(all_metrics, key=lambda metric: (-abs(metric.off), _by_number(metric.name)))
 
 
 def _by_number(name: str) -> list[tuple[int, str]]:
@@ -61,50 +65,52 @@ def _deviation(name: str, baseline: list[Batch], last: Batch | None) -> float:
     """Return a metric's relative deviation beyond the baseline's own spread, which takes two batches to estimate."""
     if last is None or len(baseline) < BASELINE_BATCHES_MIN or last in baseline:
         return 0.0
-    known = [batch.seen.counts.get(name, 0) for batch in baseline]
-    now = last.seen.counts.get(name, 0)
-    most = max(known)
-    least = min(known)
+    baseline_counts = [batch.seen.counts.get(name, 0) for batch in baseline]
+    count = last.seen.counts.get(name, 0)
+    most = max(baseline_counts)
+    least = min(baseline_counts)
     spread = most - least
-    return (max(0, now - most - spread) - max(0, least - spread - now)) / max(1, most)
+    return (max(0, count - most - spread) - max(0, least - spread - count)) / max(1, most)
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the metrics for as many recent batches as fit."""
-    found = sorted_metrics(view)
-    if not found:
+    all_metrics = sorted_metrics(view)
+    if not all_metrics:
         return fit([((" No metrics yet.", "dim"),)], width, height, ascii=ui.ascii)
     room = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
     first = max(0, len(view.batches) - room)
-    at = selected_name_index(ui, [figure.name for figure in found])
+    at = selected_name_index(ui, [metric.name for metric in all_metrics])
     focused = is_focused(ui, "figures")
-    shown = window_around(len(found), at if focused else 0, height - 1)
-    head: list[Span] = [(_count_label(len(shown), len(found), overflow_key(ui, "figures"))[: NAME_CELLS - 1], "axis")]
+    shown = window_around(len(all_metrics), at if focused else 0, height - 1)
+    head: list[Span] = [
+        (_count_label(len(shown), len(all_metrics), overflow_key(ui, "figures"))[: NAME_CELLS - 1], "axis")
+    ]
     for place, batch in enumerate(view.batches[first:]):
-        sign, style = batch_status(batch)
+        glyph, style = batch_status(batch)
         pad(head, NAME_CELLS + place * COLUMN_CELLS)
-        head += [(f"{batch.number:>3}", "axis"), (sign[0], style)]
+        head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
     return fit(
-        [head, *(_row(found[i], first, marked=focused and i == at) for i in shown)], width, height, ascii=ui.ascii
+        [head, *(_row(all_metrics[i], first, marked=focused and i == at) for i in shown)], width, height, ascii=ui.ascii
     )
 
 
-def _count_label(shown: int, known: int, key: str) -> str:
-    return f" {known} metrics" if shown == known else f" {shown} of {known}, {key} for more"
+def _count_label(shown: int, total: int, key: str) -> str:
+    return f" {total} metrics" if shown == total else f" {shown} of {total}, {key} for more"
 
 
-def _row(figure: Metric, first: int, *, marked: bool) -> list[Span]:
-    over = "+cursor" if marked else ""
-    style = "warn" if figure.off else "text"
-    (name,) = clip(((figure.name, f"{style}{over}"),), NAME_CELLS - 5)
-    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), _arrow(figure.off), name]
-    for place, count in enumerate(figure.counts[first:]):
+def _row(metric: Metric, first: int, *, marked: bool) -> list[Span]:
+    highlight = "+cursor" if marked else ""
+    style = "warn" if metric.off else "text"
+    (name,) = clip(((metric.name, f"{style}{highlight}"),), NAME_CELLS - 5)
+    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), _arrow(metric.off), name]
+    for place, count in enumerate(metric.counts[first:]):
         pad(spans, NAME_CELLS + place * COLUMN_CELLS - 1)
         spans.append((f"{count:>4}" if count else "   ·", "text" if count else "faint"))
     return spans
 
 
-def _arrow(off: float) -> Span:
-    if not off:
+def _arrow(deviation: float) -> Span:
+    if not deviation:
         return ("  ", "")
-    return ("↑ " if off > 0 else "↓ ", "warn")
+    return ("↑ " if deviation > 0 else "↓ ", "warn")

@@ -26,40 +26,47 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     lines: list[Row] = [] if debrief.mitigations else [((" You applied no mitigations.", "dim"),)]
-    for one in debrief.mitigations:
-        lines += [*_own_change(one, width), *wrapped(one.help, width - 2, "dim", "   ", lines_max=6)]
-    lines += [(), *_measured_alone(debrief, width)]
+    for entry in debrief.mitigations:
+        lines += [*_mitigation_rows(entry, width), *wrapped(entry.help, width - 2, "dim", "   ", lines_max=6)]
+    lines += [(), *_single_setting_rows(debrief, width)]
     return fit(scrolled(ui, "mitigations", lines, height), width, height, ascii=ui.ascii)
 
 
-def _own_change(one: Mitigation, width: int) -> list[Row]:
+def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
     """Render a change and its result on one line, or wrapped if they do not fit."""
-    style = {True: "good", False: "bad", None: "dim"}[one.helped]
-    name = (f" {one.setting}", "title")
-    came = (f"   {one.came_to}", style)
-    if width_of([name, came]) < width:
-        return [(name, came)]
-    return [*wrapped(one.setting, width - 2, "title", " "), *wrapped(one.came_to, width - 2, style, "   ")]
+    style = {True: "good", False: "bad", None: "dim"}[entry.helped]
+    name = (f" {entry.setting}", "title")
+    result = (f"   {entry.came_to}", style)
+    if width_of([name, result]) < width:
+        return [(name, result)]
+    return [*wrapped(entry.setting, width - 2, "title", " "), *wrapped(entry.came_to, width - 2, style, "   ")]
 
 
-def _measured_alone(debrief: Debrief, width: int) -> list[Row]:
+def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
+    """Render the measured effect of each setting on its own, followed by the minimal fix."""
     if not debrief.measurable:
         return []
     warnings = [row for text in debrief.warnings for row in wrapped(text, width - 2, "warn", " ")]
     if not debrief.alone:
         return [*warnings, *wrapped(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
-    names = 3 + max(len(one.setting) for one in debrief.alone)
-    where = "measured on this host" if debrief.here else "reference measurement"
+    name_cells = 3 + max(len(entry.setting) for entry in debrief.alone)
+    source = "measured on this host" if debrief.here else "reference measurement"
     lines: list[Row] = [
         *warnings,
         ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.untouched, 'violation')}", "dim")),
     ]
-    for one in debrief.alone:
-        spans: list[Span] = [("●" if one.yours else " ", "accent"), (one.setting, "text")]
-        pad(spans, names)
-        does: Row = (*spans, (f"{one.violations:>5}  ", "text"), (one.impact.text, IMPACT_STYLES[one.impact]))
-        why: Row = ((f": {one.why}", "dim"),) if one.why else ()
-        lines += (
-            [(*does, *why)] if width_of([*does, *why]) <= width else [does, *wrapped(one.why, width - 2, "dim", "   ")]
+    for entry in debrief.alone:
+        spans: list[Span] = [("●" if entry.yours else " ", "accent"), (entry.setting, "text")]
+        pad(spans, name_cells)
+        effect_row: Row = (
+            *spans,
+            (f"{entry.violations:>5}  ", "text"),
+            (entry.impact.text, IMPACT_STYLES[entry.impact]),
         )
-    return [*lines, *wrapped(f"Minimal fix ({where}): {listed(debrief.cure) or 'none found'}", width - 2, "good", " ")]
+        why: Row = ((f": {entry.why}", "dim"),) if entry.why else ()
+        lines += (
+            [(*effect_row, *why)]
+            if width_of([*effect_row, *why]) <= width
+            else [effect_row, *wrapped(entry.why, width - 2, "dim", "   ")]
+        )
+    return [*lines, *wrapped(f"Minimal fix ({source}): {listed(debrief.cure) or 'none found'}", width - 2, "good", " ")]

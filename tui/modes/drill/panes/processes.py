@@ -24,10 +24,10 @@ def processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    found = processes(view, ui)
-    if not found:
+    observed = processes(view, ui)
+    if not observed:
         return fit([((" No processes yet.", "dim"),)], width, height, ascii=ui.ascii)
-    at = selected_name_index(ui, [one.name for one in found])
+    selected = selected_name_index(ui, [process.name for process in observed])
     focused = is_focused(ui, "processes")
     batch = view.shown_batch(ui.of(DrillState).batch)
     running = batch is not None and batch.state == "work"
@@ -35,34 +35,37 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest log gap", SILENCE_CELL)):
         pad(head, cell)
         head.append((text, "axis"))
-    each = [[tuple(_row(view, one, running=running, marked=focused and i == at))] for i, one in enumerate(found)]
+    blocks = [
+        [tuple(_row(view, process, running=running, marked=focused and i == selected))]
+        for i, process in enumerate(observed)
+    ]
     return fit(
-        [head, *blocks_around(each, at if focused else 0, height - 1, overflow_key(ui, "processes"))],
+        [head, *blocks_around(blocks, selected if focused else 0, height - 1, overflow_key(ui, "processes"))],
         width,
         height,
         ascii=ui.ascii,
     )
 
 
-def _row(view: DrillView, one: ObservedProcess, *, running: bool, marked: bool) -> list[Span]:
+def _row(view: DrillView, process: ObservedProcess, *, running: bool, marked: bool) -> list[Span]:
     spans: list[Span] = [
         ("▸" if marked else " ", "cursor" if marked else ""),
-        (one.name, "title+cursor" if marked else "title"),
+        (process.name, "title+cursor" if marked else "title"),
     ]
     pad(spans, STATE_CELL)
-    spans.append(("up", "good") if one.up else ("down", "bad"))
-    if one.starts > 1:
-        spans.append((f" ×{one.starts}", "warn"))
+    spans.append(("up", "good") if process.up else ("down", "bad"))
+    if process.starts > 1:
+        spans.append((f" ×{process.starts}", "warn"))
     pad(spans, PID_CELL)
-    spans.append((str(one.pid), "dim"))
+    spans.append((str(process.pid), "dim"))
     pad(spans, SILENCE_CELL)
-    baseline_s = _usual_silence_s(view, one.name)
-    if one.silence_s is None:
+    baseline_s = _usual_silence_s(view, process.name)
+    if process.silence_s is None:
         if baseline_s is None:
             return [*spans, ("no log", "faint")]
         return [*spans, ("no output yet", "dim") if running else ("no output ↑", "warn")]
-    unusual = baseline_s is not None and one.silence_s > max(SHORT_S, UNUSUAL_SILENCE_FACTOR * baseline_s)
-    spans.append((f"{one.silence_s:.1f} s", "warn" if unusual else "text"))
+    unusual = baseline_s is not None and process.silence_s > max(SHORT_S, UNUSUAL_SILENCE_FACTOR * baseline_s)
+    spans.append((f"{process.silence_s:.1f} s", "warn" if unusual else "text"))
     return [*spans, (f" ↑ usual {baseline_s:.1f} s", "warn")] if unusual else spans
 
 
@@ -71,4 +74,4 @@ def _usual_silence_s(view: DrillView, name: str) -> float | None:
     first = next((batch for batch in view.completed_batches if batch.state == "clean"), None)
     if first is None:
         return None
-    return next((one.silence_s for one in first.seen.processes if one.name == name), None)
+    return next((process.silence_s for process in first.seen.processes if process.name == name), None)

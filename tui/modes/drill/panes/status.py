@@ -17,13 +17,13 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     batch = view.shown_batch(state.batch)
     if batch is None:
         return [()]
-    found = len(log.lines(view, ui))
+    line_count = len(log.lines(view, ui))
     spans: list[Span] = [(" batch ", "dim"), (str(batch.number), "text"), (" log", "dim")]
     if state.process:
         spans += [(", ", "dim"), (state.process, "accent")]
     if ui.filter:
         spans += [(", matching ", "dim"), (ui.filter, "accent")]
-    spans.append((f": {found} {'line' if found == 1 else 'lines'}", "dim"))
+    spans.append((f": {line_count} {'line' if line_count == 1 else 'lines'}", "dim"))
     if state.asks:
         return fit([spans], width, height, ascii=ui.ascii)
     keys: list[tuple[str, str]] = []
@@ -34,8 +34,8 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     picked = log.line(view, ui)
     if picked is not None and ui.pane == LOG_PANE:
         keys.append(("e", f"pin {picked.file}"))
-    for key, does in keys:  # omit a hint that does not fit: a truncated file name would mislead
-        more: list[Span] = [(f"   {key} ", "key"), (does, "dim")]
+    for key, label in keys:  # omit a hint that does not fit: a truncated file name would mislead
+        more: list[Span] = [(f"   {key} ", "key"), (label, "dim")]
         spans += more if width_of([*spans, *more]) <= width else []
     if ui.last:
         spans += [("   last: ", "dim"), (ui.last.text, "text")]

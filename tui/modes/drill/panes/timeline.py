@@ -59,7 +59,7 @@ def _legend(debrief: Debrief, width: int) -> list[Row]:
     """Render the legend of the action letters in use, wrapped to `width`."""
     used = "".join(batch.deeds for batch in debrief.batches)
     lines = [""]
-    for part in (f" {letter} {meant} " for letter, meant in LETTERS.items() if letter in used):
+    for part in (f" {letter} {meaning} " for letter, meaning in LETTERS.items() if letter in used):
         if lines[-1] and len(lines[-1] + part) > width:
             lines.append("")
         lines[-1] += part

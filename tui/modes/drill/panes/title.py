@@ -36,8 +36,10 @@ def _parts(view: DrillView) -> list[list[Span]]:
         return [*parts, [("ended early", "warn")]]
     if view.pages:
         ago = format_minutes(view.now_s - view.pages[0].at_s)
-        untaken = view.taken_s is None
-        parts.append([(f"PAGED {ago} ago" if untaken else f"paged {ago} ago", "badge.bad" if untaken else "warn")])
+        unacknowledged = view.taken_s is None
+        parts.append(
+            [(f"PAGED {ago} ago" if unacknowledged else f"paged {ago} ago", "badge.bad" if unacknowledged else "warn")]
+        )
     if view.batches:
         parts.append([(f"batch {view.batches[-1].number} of {view.batches_max}", "text")])
     return [*parts, [(f"level {view.level}", "dim")]]

@@ -19,9 +19,9 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the heading and the part of the list around the selected incident."""
     if not view.listed:
         return fit([[(" loading incidents", "dim")]], width, height)
-    lines, place = _lines(view, ui, width)
+    lines, selected_line = _lines(view, ui, width)
     room = max(0, height - 1)
-    shown = window_around(len(lines), place, room)
+    shown = window_around(len(lines), selected_line, room)
     return fit([_heading(width), *(lines[i] for i in shown)], width, height, ascii=ui.ascii)
 
 
@@ -37,33 +37,33 @@ def _heading(width: int) -> list[Span]:
 def _lines(view: IncidentView, ui: UiState, width: int) -> tuple[list[list[Span]], int]:
     lines: list[list[Span]] = []
     family = ""
-    place = 0
-    now = view.running
+    selected_line = 0
+    running_view = view.running
     for listed in view.listed:
         if listed.family != family:
             family = listed.family
             lines.append([(f" {family}", "heading")])
         chosen = listed.slug == ui.of(IncidentState).slug
         if chosen:
-            place = len(lines)
-        running = _state_by_side(now) if now is not None and now.slug == listed.slug else {}
+            selected_line = len(lines)
+        running = _state_by_side(running_view) if running_view is not None and running_view.slug == listed.slug else {}
         lines.append(_line(listed, width, running, chosen=chosen))
-    return lines, place
+    return lines, selected_line
 
 
-def _state_by_side(now: IncidentView) -> dict[str, str]:
-    asking = {side for side, run in now.runs.items() if run.asks}
+def _state_by_side(running_view: IncidentView) -> dict[str, str]:
+    asking = {side for side, run in running_view.runs.items() if run.asks}
     return {
-        side: "needs input" if side in asking else "running" if side in now.going else "queued"
-        for side in (*now.going, *now.waiting)
+        side: "needs input" if side in asking else "running" if side in running_view.going else "queued"
+        for side in (*running_view.going, *running_view.waiting)
     }
 
 
 def _line(listed: CatalogEntry, width: int, running: dict[str, str], *, chosen: bool) -> list[Span]:
-    over = "+cursor" if chosen else ""
+    highlight = "+cursor" if chosen else ""
     mark = ("▸", "cursor") if chosen else ("▶", "accent") if running else (" ", "")
-    spans: list[Span] = [mark, (f"{listed.n:02} ", f"axis{over}")]
-    spans.append((listed.slug, f"{'title' if listed.built else 'dim'}{over}"))
+    spans: list[Span] = [mark, (f"{listed.n:02} ", f"axis{highlight}")]
+    spans.append((listed.slug, f"{'title' if listed.built else 'dim'}{highlight}"))
     if width < NAME_CELLS + 2 * VERDICT_CELLS:
         return spans
     if not listed.built:

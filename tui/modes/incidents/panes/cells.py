@@ -28,33 +28,33 @@ SHAPES = ((3, 9), (2, 7), (1, 0))
 class Layout(msgspec.Struct, frozen=True):
     """The number of cells per line, and the size of a cell including its gaps."""
 
-    across: int
-    wide: int
-    tall: int
+    across: int  # cells per line
+    wide: int  # cell width
+    tall: int  # cell height
 
 
 def layout(names: Sequence[str], width: int, room: int) -> Layout | None:
     """Return the largest layout that fits below a title line, or None if a name and glyph per cell do not fit."""
-    least = max(map(len, names), default=0) + 2
+    min_width = max(map(len, names), default=0) + 2
     for tall, from_wide in SHAPES:
-        for wide in range(WIDEST, max(least, from_wide) - 1, -1):
+        for wide in range(WIDEST, max(min_width, from_wide) - 1, -1):
             across = (width - 1) // wide
-            if across and (high := -(-len(names) // across)) * tall <= room - 1:
-                return Layout(-(-len(names) // high), wide, tall) if high else None
+            if across and (line_count := -(-len(names) // across)) * tall <= room - 1:
+                return Layout(-(-len(names) // line_count), wide, tall) if line_count else None
     return None
 
 
 def names_of(both: Sequence[RunView]) -> list[str]:
-    return sorted({name for one in both for name in one.rows}, key=lambda name: (len(name), name))
+    return sorted({name for side_run in both for name in side_run.rows}, key=lambda name: (len(name), name))
 
 
 def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render the title and the grid. The caller must check that `layout` is not None."""
+    """Render the title and the grid, aligned across the runs in `both`. `layout` must not be None."""
     names = names_of(both)
     plan = layout(names, width, room)
     assert plan is not None
-    right = sum(glyph_and_style(run, name, 0)[1] == "good" for name in names)
-    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(right, len(names))]]
+    correct = sum(glyph_and_style(run, name, 0)[1] == "good" for name in names)
+    lines: list[list[Span]] = [[(f" {run.view.column[0].title} ", "axis"), _correct_count(correct, len(names))]]
     for at in range(0, len(names), plan.across):
         block: list[list[Span]] = [[(" ", "")] for _ in range(plan.tall)]
         for name in names[at : at + plan.across]:
@@ -66,9 +66,9 @@ def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: i
     return lines
 
 
-def _correct_count(right: int, number: int) -> Span:
+def _correct_count(correct: int, number: int) -> Span:
     """Count the correct rows. Use the check mark and its color only if all are correct."""
-    return (f"{number} of {number} ✓", "good") if right == number else (f"{right} of {number}", "title")
+    return (f"{number} of {number} ✓", "good") if correct == number else (f"{correct} of {number}", "title")
 
 
 def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
@@ -76,16 +76,16 @@ def _cell(run: RunView, name: str, ui: UiState, width: int) -> Span:
     if process is not None and state_of(process, run) in ("gone", "paused"):
         shape, like = process_glyph(process, run, ascii=ui.ascii)
         return _cell_text(name, shape, width), like
-    sign, style = glyph_and_style(run, name, 0)
+    glyph, style = glyph_and_style(run, name, 0)
     cell = run.rows.get(name, {}).get(0)
     value = format_cell(cell.value) if cell is not None else ""
     if not value:
         return _cell_text(name, "·", width), "faint"
-    return _cell_text(name, "✓" if style == "good" else value, width, sign or "…"), style + FILLED if style else "text"
+    return _cell_text(name, "✓" if style == "good" else value, width, glyph or "…"), style + FILLED if style else "text"
 
 
-def _cell_text(name: str, value: str, width: int, sign: str = "") -> str:
+def _cell_text(name: str, value: str, width: int, glyph: str = "") -> str:
     """Label a cell with its value if it fits, or else its glyph. An unspaced digit would look like part of the name."""
-    short = sign or value
-    written = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
-    return f" {written}" if width >= ROOMY else written
+    short = glyph or value
+    label = next((text for text in (f"{name} {value}", f"{name} {short}") if len(text) <= width), f"{name}{short}")
+    return f" {label}" if width >= ROOMY else label

@@ -18,25 +18,25 @@ from tui.widgets.drawing.glyphs import BARS, BARS_ASCII
 from tui.widgets.drawing.spans import duration
 
 ROWS_MAX = 8
-ROWS_LEAST = 2  # a title, and one row of the curve
+ROWS_MIN = 2  # a title, and one row of the curve
 # Glyphs for negative values: the zero line only, half a cell, a full cell.
 HANGING = "▔▀█"
 HANGING_ASCII = "-*#"
 
 
 def rows_of(run: RunView, both: Sequence[RunView], width: int, room: int, *, ascii: bool) -> list[list[Span]]:
-    """Render as many of a run's charts as fit, stacked vertically."""
+    """Render as many of a run's charts as fit, stacked vertically. The runs in `both` share the time scale."""
     curves = run.view.curve
-    shown = curves[: room // (ROWS_LEAST + any(curve.depth for curve in curves))]
+    shown = curves[: room // (ROWS_MIN + any(curve.depth for curve in curves))]
     if not shown or not run.went_ns:
         return []
     height = min(ROWS_MAX, room // len(shown) - 1)
-    length_ns = max((one.ended_ns or one.now_ns) - one.went_ns for one in both if one.went_ns)
-    own_us = ((run.ended_ns or run.now_ns) - run.went_ns) // 1_000
+    length_ns = max((side_run.ended_ns or side_run.now_ns) - side_run.went_ns for side_run in both if side_run.went_ns)
+    elapsed_us = ((run.ended_ns or run.now_ns) - run.went_ns) // 1_000
     lines: list[list[Span]] = []
     for curve, samples in zip(shown, run.curves, strict=False):
         cells = _running_totals(samples) if curve.show == "count" else samples
-        lines.append([(f" {curve.title} ", "axis"), _peak_label(curve, cells), (f" in {duration(own_us)}", "dim")])
+        lines.append([(f" {curve.title} ", "axis"), _peak_label(curve, cells), (f" in {duration(elapsed_us)}", "dim")])
         lines += _curve_rows(curve, _values_by_cell(run, cells, width - 2, length_ns), height, ascii=ascii)
     return lines
 
@@ -72,12 +72,12 @@ def _values_by_cell(run: RunView, cells: Sequence[Cell], width: int, length_ns: 
     last = 0.0
     at = 0
     for begin_ns in range(run.went_ns, now_ns, cell_ns):
-        here = list[float]()
+        samples = list[float]()
         while at < len(cells) and cells[at].at_ns < begin_ns + cell_ns:
-            here.append(float(cells[at].value))
+            samples.append(float(cells[at].value))
             at += 1
-        values.append(max(here, default=last))
-        last = here[-1] if here else last
+        values.append(max(samples, default=last))
+        last = samples[-1] if samples else last
     return values[:width]
 
 
@@ -102,9 +102,9 @@ def _curve_rows(curve: Curve, values: Sequence[float], height: int, *, ascii: bo
         else []
     )
     for row in range(below):
-        signs = [hanging[min(2, max(0, deep - 2 * row))] if deep > 2 * row or not row else " " for deep in halves]
+        glyphs = [hanging[min(2, max(0, deep - 2 * row))] if deep > 2 * row or not row else " " for deep in halves]
         cells = [
-            (sign, _style(curve, value) if value < 0 else "dim") for sign, value in zip(signs, values, strict=True)
+            (glyph, _style(curve, value) if value < 0 else "dim") for glyph, value in zip(glyphs, values, strict=True)
         ]
         lines.append(_row(_with_error_glyphs(cells)))
     return lines
@@ -114,8 +114,8 @@ def _with_error_glyphs(cells: Sequence[Span]) -> list[Span]:
     """Mark the start of each bad stretch with a glyph, so that color is not the only signal."""
     before = ["", *(style for _, style in cells)]
     return [
-        ("✖" if style == "bad" != last and sign != " " else sign, style)
-        for (sign, style), last in zip(cells, before, strict=False)
+        ("✖" if style == "bad" != last and glyph != " " else glyph, style)
+        for (glyph, style), last in zip(cells, before, strict=False)
     ]
 
 
@@ -123,5 +123,5 @@ def _row(cells: Sequence[Span]) -> list[Span]:
     """Build a row, merging adjacent cells that have the same style."""
     return [
         (" ", ""),
-        *(("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),
+        *(("".join(glyph for glyph, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])),
     ]

@@ -29,15 +29,15 @@ _READABLE = 118  # preferred maximum width of prose, including its label
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the comparison, or nothing unless both runs have verdicts and are comparable."""
-    found = view.differences
-    if found is None:
+    comparison = view.differences
+    if comparison is None:
         return []
-    parts = _parts(view, found, width, sentences=min(width, _READABLE))
+    parts = _parts(view, comparison, width, prose_width=min(width, _READABLE))
     if sum(map(len, parts)) > height:
-        parts = _parts(view, found, width)
-    above, table, below = _drop_blank_lines(parts, height, blank_least=1)
+        parts = _parts(view, comparison, width)
+    above, table, below = _drop_blank_lines(parts, height, blank_min=1)
     if len(above) + len(table) + len(below) > height:
-        above, table, below = _drop_blank_lines(_parts(view, found, width, explained=False), height)
+        above, table, below = _drop_blank_lines(_parts(view, comparison, width, explained=False), height)
     room = max(2, height - len(above) - len(below))
     if len(table) > room:
         hidden = len(table) - room + 1
@@ -51,30 +51,30 @@ def lines_wanted(view: IncidentView, width: int) -> int:
 
 
 def _drop_blank_lines(
-    parts: tuple[list[list[Span]], ...], height: int, blank_least: int = 0
+    parts: tuple[list[list[Span]], ...], height: int, blank_min: int = 0
 ) -> tuple[list[list[Span]], ...]:
     """Remove blank lines until the parts fit. The one above the lesson is removed last."""
     above, table, below = (list(part) for part in parts)
     for part in (above, below):
-        while part.count([]) > (blank_least if part is below else 0) and len(above) + len(table) + len(below) > height:
+        while part.count([]) > (blank_min if part is below else 0) and len(above) + len(table) + len(below) > height:
             part.remove([])
     return above, table, below
 
 
 def _parts(
-    view: IncidentView, found: Differences, width: int, *, explained: bool = True, sentences: int = 0
+    view: IncidentView, comparison: Differences, width: int, *, explained: bool = True, prose_width: int = 0
 ) -> tuple[list[list[Span]], ...]:
-    """Return the root cause, the table, and the totals with the lesson. `sentences` is the wrap width of prose."""
-    sentences = sentences or width
+    """Return the root cause, the table, and the totals with the lesson. `prose_width` is the wrap width of prose."""
+    prose_width = prose_width or width
     card = view.card if view.card is not None else IncidentCard("", 0, "", built=True, parts=())
-    root_cause = _labelled("root cause", card.mistake if _is_as_reported(view) else "", sentences)
-    table = table_of(found, width)
-    helps = {toggle.name: toggle.help for toggle in card.toggles} if explained else {}
-    lesson = _labelled("lesson", card.lesson, sentences)
+    root_cause = _labelled("root cause", card.mistake if _is_as_reported(view) else "", prose_width)
+    table = table_of(comparison, width)
+    help_by_setting = {toggle.name: toggle.help for toggle in card.toggles} if explained else {}
+    lesson = _labelled("lesson", card.lesson, prose_width)
     above = [*root_cause, *([[]] if root_cause and table else [])]
     below = [
         *([[]] if table or root_cause else []),
-        *_totals(found, width, helps, sentences),
+        *_totals(comparison, width, help_by_setting, prose_width),
         *([[]] if lesson else []),
         *lesson,
     ]
@@ -90,32 +90,35 @@ def _is_as_reported(view: IncidentView) -> bool:
     )
 
 
-def lines_of(found: Differences, width: int) -> list[str]:
+def lines_of(comparison: Differences, width: int) -> list[str]:
     """Render the table and the totals as plain text, for the command line."""
-    return ["".join(text for text, _ in line).rstrip() for line in [*table_of(found, width), *_totals(found, width)]]
+    return [
+        "".join(text for text, _ in line).rstrip()
+        for line in [*table_of(comparison, width), *_totals(comparison, width)]
+    ]
 
 
-def table_of(found: Differences, width: int) -> list[list[Span]]:
+def table_of(comparison: Differences, width: int) -> list[list[Span]]:
     """Render the decisive rows or the editors' final texts. Return nothing if only totals differ."""
-    if not found.rows:
-        return final_texts.rows_of(found.texts, width, _LABEL) if found.texts is not None else []
-    names = [_joined_names(row.names) for row in found.rows]
-    at = [2 + max(len(found.title), *map(len, names)) + _GAP]
+    if not comparison.rows:
+        return final_texts.rows_of(comparison.texts, width, _LABEL) if comparison.texts is not None else []
+    names = [_joined_names(row.names) for row in comparison.rows]
+    at = [2 + max(len(comparison.title), *map(len, names)) + _GAP]
     fitting = 0
-    for i, title in enumerate(found.columns):
-        widest = max(len(title), *(width_of(_value_before_after(row.changes[i])) for row in found.rows))
+    for i, title in enumerate(comparison.columns):
+        widest = max(len(title), *(width_of(_value_before_after(row.changes[i])) for row in comparison.rows))
         if at[-1] + widest > width and fitting:
             break
         at.append(at[-1] + widest + _GAP)
         fitting += 1
-    heading: list[Span] = [(f"  {found.title}", "axis")]
-    for i, title in enumerate(found.columns[:fitting]):
+    heading: list[Span] = [(f"  {comparison.title}", "axis")]
+    for i, title in enumerate(comparison.columns[:fitting]):
         pad(heading, at[i])
         heading.append((title.rstrip(":"), "axis"))
-    if fitting < len(found.columns):
-        heading.append((f"  and {len(found.columns) - fitting} more", "dim"))
+    if fitting < len(comparison.columns):
+        heading.append((f"  and {len(comparison.columns) - fitting} more", "dim"))
     lines = [heading]
-    for name, row in zip(names, found.rows, strict=True):
+    for name, row in zip(names, comparison.rows, strict=True):
         line: list[Span] = [(f"  {name}", "")]
         for i, change in enumerate(row.changes[:fitting]):
             pad(line, at[i])
@@ -132,36 +135,50 @@ def _joined_names(names: tuple[str, ...]) -> str:
 
 
 def _totals(
-    found: Differences, width: int, helps: Mapping[str, str] | None = None, sentences: int = 0
+    comparison: Differences, width: int, help_by_setting: Mapping[str, str] | None = None, prose_width: int = 0
 ) -> list[list[Span]]:
-    """Render the totals and the changed settings. `helps` maps settings to the descriptions shown for the fix."""
-    counters = {name: change for name, change in found.totals.items() if name != "violations" or not found.rules}
-    counted = {found.rule_words.get(name, name): change for name, change in found.rules.items()} | counters
+    """Render the totals and the changed settings. With `help_by_setting`, also describe each setting of the fix."""
+    counters = {
+        name: change for name, change in comparison.totals.items() if name != "violations" or not comparison.rules
+    }
+    counted = {comparison.rule_words.get(name, name): change for name, change in comparison.rules.items()} | counters
     totals = [[(f"{name} ", "dim"), *_value_before_after(_format_numbers(change))] for name, change in counted.items()]
     settings: dict[str, list[Span]] = {
-        name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in found.settings.items()
+        name: [(f"{name} ", "dim"), (f"{a} → {b}", "")] for name, (a, b) in comparison.settings.items()
     }
-    differ = found.rows or any(change.broken != change.canonical for change in found.totals.values())
-    cure = tuple(name for name in settings if differ and name in found.cure)
+    differ = comparison.rows or any(change.broken != change.canonical for change in comparison.totals.values())
+    minimal_fix = tuple(name for name in settings if differ and name in comparison.cure)
     return [
         *_wrapped_list("totals", totals, width),
         *(
-            _describe_fix(cure, found.settings, helps, sentences or width)
-            if helps
-            else _wrapped_list("fixed by", [settings[name] for name in cure], width)
+            _describe_fix(minimal_fix, comparison.settings, help_by_setting, prose_width or width)
+            if help_by_setting
+            else _wrapped_list("fixed by", [settings[name] for name in minimal_fix], width)
         ),
         *_wrapped_list(
-            "also set" if cure else "settings", [settings[name] for name in settings if name not in cure], width
+            "also set" if minimal_fix else "settings",
+            [settings[name] for name in settings if name not in minimal_fix],
+            width,
         ),
     ]
 
 
 def _describe_fix(
-    cure: tuple[str, ...], settings: Mapping[str, tuple[str, str]], helps: Mapping[str, str], width: int
+    minimal_fix: tuple[str, ...],
+    settings: Mapping[str, tuple[str, str]],
+    help_by_setting: Mapping[str, str],
+    width: int,
 ) -> list[list[Span]]:
     """Render each setting of the fix with its description."""
-    told = (f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(helps[name].split())}" for name in cure)
-    return [line for number, text in enumerate(told) for line in _labelled("" if number else "fixed by", text, width)]
+    descriptions = (
+        f"{name} {settings[name][0]} → {settings[name][1]}: {' '.join(help_by_setting[name].split())}"
+        for name in minimal_fix
+    )
+    return [
+        line
+        for number, text in enumerate(descriptions)
+        for line in _labelled("" if number else "fixed by", text, width)
+    ]
 
 
 def _labelled(label: str, text: str, width: int, style: str = "text") -> list[list[Span]]:
@@ -200,5 +217,5 @@ def _value_before_after(change: Change) -> list[Span]:
 
 
 def _value_with_sign(value: Value, *, caused_by_fault: bool) -> list[Span]:
-    sign, style = (" ▒", "warn") if caused_by_fault else _SIGNS[value.rank]
-    return [(f"{value.text or '·'}{sign}", style or ("" if value.text else "faint"))]
+    glyph, style = (" ▒", "warn") if caused_by_fault else _SIGNS[value.rank]
+    return [(f"{value.text or '·'}{glyph}", style or ("" if value.text else "faint"))]

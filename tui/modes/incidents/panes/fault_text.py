@@ -1,6 +1,7 @@
 """Short descriptions of a run's faults, such as "paused w1 for 2.5 s, inside the window".
 
 Similar faults are described once, with all their targets. A partition is named after its smaller side.
+`fault.do` is the kind of a fault, and "the window" is the interval in which a fault triggers the incident's bug.
 """
 
 from __future__ import annotations
@@ -88,7 +89,7 @@ def _in_injection_order(faults: Sequence[FaultSeen]) -> list[FaultSeen]:
             together[-1].append(fault)
         else:
             together.append([fault])
-    return [fault for some in together for fault in sorted(some, key=lambda fault: fault.step)]
+    return [fault for group in together for fault in sorted(group, key=lambda fault: fault.step)]
 
 
 def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
@@ -100,10 +101,10 @@ def _is_within(fault: FaultSeen, other: FaultSeen) -> bool:
 def describe_active_fault(run: RunView, fault: FaultSeen) -> str:
     """Describe an active fault: "w1 is paused", "all links have added latency"."""
     target = target_of(run, fault)
-    one, several = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
+    singular, plural = PRESENT_TENSE.get(fault.do, (f"has {fault.do}", f"have {fault.do}"))
     if target.kind == "isolated":
-        return f"{listed(target.names, NAMES_MAX)} {several if len(target.names) > 1 else one}"
-    return f"{describe_target(run, fault)} {several if target.kind in ('all_links', 'between') else one}"
+        return f"{listed(target.names, NAMES_MAX)} {plural if len(target.names) > 1 else singular}"
+    return f"{describe_target(run, fault)} {plural if target.kind in ('all_links', 'between') else singular}"
 
 
 def fault_as_command(run: RunView, fault: FaultSeen, *, compact: bool = False) -> str:
@@ -121,6 +122,7 @@ def fault_as_command(run: RunView, fault: FaultSeen, *, compact: bool = False) -
 
 
 def short_fault_name(do: str) -> str:
+    """Return the display name of a fault kind (`do`, as in the spec), abbreviated if it is long."""
     return SHORT.get(do, fault_name(do))
 
 
@@ -130,13 +132,13 @@ def _compact_names(names: Sequence[str]) -> str:
     return f"{','.join(names[: NAMES_MAX - 1])} +{len(names) - NAMES_MAX + 1}"
 
 
-def texts_that_fit(said: Sequence[str], room: int) -> str:
+def texts_that_fit(texts: Sequence[str], room: int) -> str:
     """Join as many texts as fit in `room` cells, and count the rest."""
-    for kept in range(len(said), 0, -1):
-        more = f"; and {len(said) - kept} more" if kept < len(said) else ""
-        if len(text := "; ".join(said[:kept]) + more) <= room:
+    for kept in range(len(texts), 0, -1):
+        more = f"; and {len(texts) - kept} more" if kept < len(texts) else ""
+        if len(text := "; ".join(texts[:kept]) + more) <= room:
             return text
-    return said[0] if said else ""
+    return texts[0] if texts else ""
 
 
 def target_of(run: RunView, fault: FaultSeen) -> Target:
@@ -148,13 +150,13 @@ def target_of(run: RunView, fault: FaultSeen) -> Target:
         return Target("isolated", tuple(smaller))
     if len(sides) > 2:
         return Target("all_links")
-    caller, _, called = target.partition(" > ")
+    caller, _, callee = target.partition(" > ")
     if fault.do in RESPONSE_VERBS:
-        return Target("responses", (caller, called))
+        return Target("responses", (caller, callee))
     if len(sides) > 1:
         return Target("between", tuple(map(_abbreviate_side, sides)))
-    if fault.do in LINK_VERBS and called:
-        return Target("one_way", (caller, called))
+    if fault.do in LINK_VERBS and callee:
+        return Target("one_way", (caller, callee))
     return Target("process", (target,))
 
 
@@ -178,10 +180,10 @@ def describe_target(run: RunView, fault: FaultSeen) -> str:
 
 def _abbreviate_side(names: Sequence[str]) -> str:
     """Abbreviate one side of a link fault to fit a lane label: `db4 db5 db6` becomes "db4–6"."""
-    found = [_NUMBERED_NAME.fullmatch(name) for name in names]
-    numbers = [int(one[2]) for one in found if one is not None]
+    matches = [_NUMBERED_NAME.fullmatch(name) for name in names]
+    numbers = [int(match[2]) for match in matches if match is not None]
     in_a_row = len(numbers) == len(names) > 1 and numbers == list(range(numbers[0], numbers[0] + len(names)))
-    if in_a_row and len({one[1] for one in found if one is not None}) == 1:
+    if in_a_row and len({match[1] for match in matches if match is not None}) == 1:
         return f"{names[0]}–{numbers[-1]}"
     return ",".join(names) if len(names) <= NAMES_MAX else f"{names[0]} +{len(names) - 1}"
 

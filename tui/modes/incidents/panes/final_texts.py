@@ -18,19 +18,19 @@ WORD_MAX = 12  # an excerpt may end inside a longer word
 LEAD = 4  # about 1/LEAD of a line is context before the divergence
 
 
-def rows_of(found: Texts, width: int, label_cells: int) -> list[list[Span]]:
+def rows_of(final_texts: Texts, width: int, label_cells: int) -> list[list[Span]]:
     """Render what was typed, then the broken run's texts, then the fixed run's."""
-    broken = _names_by_text(found.broken)
-    canonical = _names_by_text(found.canonical)
-    names = [*found.typed, *broken.values(), *canonical.values()]
+    broken = _names_by_text(final_texts.broken)
+    fixed = _names_by_text(final_texts.canonical)
+    names = [*final_texts.typed, *broken.values(), *fixed.values()]
     name_cells = max(map(len, names), default=0) + GAP
     room = width - label_cells - name_cells - 1
-    begins = _excerpt_offsets(broken, canonical, room // LEAD)
-    right = next(iter(canonical), "")
+    begins = _excerpt_offsets(broken, fixed, room // LEAD)
+    reference = next(iter(fixed), "")
     excerpts = {
-        "typed": [(name, _excerpt(text, 0, room)) for name, text in found.typed.items()],
-        "broken": [(name, _excerpt(text, begins[text], room, right)) for text, name in broken.items()],
-        "fixed": [(name, _excerpt(text, begins[text], room, right)) for text, name in canonical.items()],
+        "typed": [(name, _excerpt(text, 0, room)) for name, text in final_texts.typed.items()],
+        "broken": [(name, _excerpt(text, begins[text], room, reference)) for text, name in broken.items()],
+        "fixed": [(name, _excerpt(text, begins[text], room, reference)) for text, name in fixed.items()],
     }
     return [
         [(f"  {'' if number else label:<{label_cells - 2}}", "heading"), (f"{name:<{name_cells}}", "title"), *excerpt]
@@ -44,26 +44,29 @@ def _names_by_text(texts: Mapping[str, str]) -> dict[str, str]:
     names: dict[str, list[str]] = {}
     for name, text in texts.items():
         names.setdefault(text, []).append(name)
-    return {text: f"all {len(who)}" if len(who) == len(texts) > 1 else listed(who) for text, who in names.items()}
+    return {
+        text: f"all {len(editors)}" if len(editors) == len(texts) > 1 else listed(editors)
+        for text, editors in names.items()
+    }
 
 
-def _excerpt_offsets(broken: Mapping[str, str], canonical: Mapping[str, str], lead: int) -> dict[str, int]:
+def _excerpt_offsets(broken: Mapping[str, str], fixed: Mapping[str, str], lead: int) -> dict[str, int]:
     """Map each text to the offset of its excerpt. A text that lacks the common words uses the broken run's offset."""
-    diverging_texts = broken if len(broken) > 1 else {**broken, **canonical}
+    diverging_texts = broken if len(broken) > 1 else {**broken, **fixed}
     first = min(diverging_texts, default="")
     divergence, _ = common_affix_lengths(first, max(diverging_texts, default=""))
     begin = first.rfind(" ", 0, max(0, divergence - lead)) + 1
     words = first[begin : first.rfind(" ", begin, divergence) + 1]
-    places = {text: text.find(words) for text in canonical}
+    places = {text: text.find(words) for text in fixed}
     return {**{text: place if place >= 0 else begin for text, place in places.items()}, **dict.fromkeys(broken, begin)}
 
 
-def _excerpt(text: str, begin: int, room: int, right: str | None = None) -> list[Span]:
-    """Excerpt `text` from `begin`, highlighting characters that `right` lacks and marking omissions."""
+def _excerpt(text: str, begin: int, room: int, reference: str | None = None) -> list[Span]:
+    """Excerpt `text` from `begin`, highlighting characters that `reference` lacks and marking omissions."""
     before = ELLIPSIS if begin else ""
     after = ELLIPSIS if begin + room - len(before) < len(text.rstrip()) else ""
     end = min(len(text), begin + room - len(before) - len(after))
     if after and (blank := text.rfind(" ", max(begin, end - WORD_MAX), end)) > begin:
         end = blank + 1  # do not end in the middle of a word
-    different = [False] * len(text) if right is None else differing_characters(text, [right])
+    different = [False] * len(text) if reference is None else differing_characters(text, [reference])
     return [(before, "dim"), *spans_with_differences(text, different, begin, end), (after, "dim")]

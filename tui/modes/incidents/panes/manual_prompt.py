@@ -1,5 +1,6 @@
 """The prompt of a frozen manual run: the injection point, the original fault and the keys that respond.
 
+In a manual run the user decides which faults to inject; `run.asks` holds the faults on offer.
 The prompt always has two rows. Each row uses the first of several wordings that fits the width.
 """
 
@@ -68,17 +69,17 @@ def rows(view: IncidentView, run: RunView, width: int) -> list[Row]:
             *questions,
         )
     questions = (*questions, f"{where}. Inject a fault?", f"The run is frozen. {question}")
-    happened = offered_fault(run)
-    each = _all_offered_faults(run)
-    by_hand = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
-    in_words = ", g to pause 1–9 s, x to kill" if by_hand else ""
+    first_offer = offered_fault(run)
+    all_offers = _all_offered_faults(run)
+    short_keys = " · g: pause 1–9 s · x: kill" if first.do in ON_PROCESSES else ""
+    long_keys = ", g to pause 1–9 s, x to kill" if short_keys else ""
     answers = (
-        f"Press enter to {each} (original fault){in_words}, : for a command, or space to skip.",
-        f"enter: {each} (original){by_hand} · space: skip",
-        f"enter: {each} (original) · space: skip",
-        f"enter: {each} · space: skip",
-        f"enter: {happened} (original){by_hand} · space: skip",
-        f"enter: {happened} · space: skip",
+        f"Press enter to {all_offers} (original fault){long_keys}, : for a command, or space to skip.",
+        f"enter: {all_offers} (original){short_keys} · space: skip",
+        f"enter: {all_offers} (original) · space: skip",
+        f"enter: {all_offers} · space: skip",
+        f"enter: {first_offer} (original){short_keys} · space: skip",
+        f"enter: {first_offer} · space: skip",
         "enter: original fault · space: skip",
     )
     return [_longest_that_fits(questions, width, "warn"), _longest_that_fits(answers, width, "text")]
@@ -92,15 +93,17 @@ def offered_fault(run: RunView) -> str:
 
 def _all_offered_faults(run: RunView) -> str:
     """Describe all offered faults: "partition kv5 for 10 s, and kill kv1"."""
-    return ", and ".join(dict.fromkeys(_describe_offer(run, ask) for ask in run.asks))
+    return ", and ".join(dict.fromkeys(_describe_offer(run, offer) for offer in run.asks))
 
 
-def _describe_offer(run: RunView, ask: AskedFault) -> str:
-    length = f"{', restart after' if ask.do in TERMINATING_FAULTS else ' for'} {ask.ms / 1_000:g} s" if ask.ms else ""
-    if ask.do in LINK_FAULT_WORDS:
-        target = describe_target(run, FaultSeen(0, ask.do, ask.target, "", ask.ms, 0))
-        return f"{LINK_FAULT_WORDS[ask.do]} {target}{length}"
-    return f"{PROCESS_FAULT_WORDS[ask.do]} {describe_role(ask.target)}{length}"
+def _describe_offer(run: RunView, offer: AskedFault) -> str:
+    length = (
+        f"{', restart after' if offer.do in TERMINATING_FAULTS else ' for'} {offer.ms / 1_000:g} s" if offer.ms else ""
+    )
+    if offer.do in LINK_FAULT_WORDS:
+        target = describe_target(run, FaultSeen(0, offer.do, offer.target, "", offer.ms, 0))
+        return f"{LINK_FAULT_WORDS[offer.do]} {target}{length}"
+    return f"{PROCESS_FAULT_WORDS[offer.do]} {describe_role(offer.target)}{length}"
 
 
 def summarize_manual_faults(run: RunView) -> str:
@@ -121,8 +124,8 @@ def _window_description(view: IncidentView, run: RunView, target: str) -> str:
     """Return the spec's description of the window if it concerns `target`, else ""."""
     window = run.opened.window if run.opened is not None else None
     if window is not None and window.process == target and view.card is not None:
-        what = view.card.window
-        return what if what.split()[0] in run.processes else what[0].upper() + what[1:]
+        description = view.card.window
+        return description if description.split()[0] in run.processes else description[0].upper() + description[1:]
     return ""
 
 

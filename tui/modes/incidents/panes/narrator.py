@@ -46,6 +46,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def sentence(view: IncidentView, ui: UiState) -> Sentence:
+    """Return the text and style for the catalog, a run in progress, or the finished runs."""
     state = ui.of(IncidentState)
     card = view.card
     if ui.screen == "incidents":
@@ -91,8 +92,8 @@ def _describe_next_run(view: IncidentView, card: IncidentCard, side: str) -> str
     if len(modified) != 1:
         return message
     name = modified[0].partition("=")[0]
-    does = next(toggle.help for toggle in card.toggles if toggle.name == name)
-    return f"{message} {name}: {' '.join(does.split()).replace('; ', ', ').removesuffix('.')}."
+    description = next(toggle.help for toggle in card.toggles if toggle.name == name)
+    return f"{message} {name}: {' '.join(description.split()).replace('; ', ', ').removesuffix('.')}."
 
 
 def _describe_catalog_entry(view: IncidentView, ui: UiState) -> Sentence:
@@ -161,6 +162,7 @@ def _what_to_watch(view: IncidentView, side: str) -> str:
 
 
 def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool) -> Sentence:
+    """Describe an active fault: its target, its duration so far, and its purpose in the spec."""
     since_us = (run.now_ns - fault.landed_ns) // 1_000
     planned_us = round((fault.ms or 0) * 1_000)
     length = duration(since_us)
@@ -172,29 +174,36 @@ def _describe_fault(side: str, run: RunView, fault: FaultSeen, *, at_onset: bool
     # The reason follows a colon. Semicolons also let whole clauses be dropped when space is short.
     reason = planned.why.replace(": ", "; ").removesuffix(".") if planned is not None else ""
     why = f": {reason}" if reason else f", {position}" if position else ""
-    hand = " (manual)" if fault.step < 0 else ""
+    manual_note = " (manual)" if fault.step < 0 else ""
     if fault.do in RESPONSE_VERBS:
-        return f"{variant_name(side)}: {_describe_response_fault(fault)}{hand}, {fault.hits} so far{why}.", "warn"
-    back = " Press r to restart it." if hand and fault.do in TERMINATING_FAULTS and not fault.ms else ""
-    return f"{variant_name(side)}: {describe_active_fault(run, fault)}{hand} for {length}{why}.{back}", "warn"
+        return (
+            f"{variant_name(side)}: {_describe_response_fault(fault)}{manual_note}, {fault.hits} so far{why}.",
+            "warn",
+        )
+    restart_hint = " Press r to restart it." if manual_note and fault.do in TERMINATING_FAULTS and not fault.ms else ""
+    return (
+        f"{variant_name(side)}: {describe_active_fault(run, fault)}{manual_note} for {length}{why}.{restart_hint}",
+        "warn",
+    )
 
 
 def _describe_response_fault(fault: FaultSeen) -> str:
     """Describe a response fault: "responses from payd to checkout are delayed by 1.5 s each"."""
-    caller, _, called = fault.target.partition(" > ")
+    caller, _, callee = fault.target.partition(" > ")
     effect = (
         f"delayed by {fault.ms / 1_000:g} s each"
         if fault.do == "hold_response" and fault.ms
         else "dropped after the requests execute"
     )
-    return f"responses from {called} to {caller} are {effect}"
+    return f"responses from {callee} to {caller} are {effect}"
 
 
 def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState) -> Sentence:
+    """Summarize the finished runs and suggest the next key to press."""
     state = ui.of(IncidentState)
     outcomes = {side: run.outcome for side, run in view.runs.items() if run.outcome is not None}
     broken = outcomes.get("broken")
-    canonical = outcomes.get("canonical")
+    fixed = outcomes.get("canonical")
     lost = {
         side: f"The {variant_name(side)} run ended without a verdict: {run.lost}."
         for side, run in view.runs.items()
@@ -202,19 +211,19 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
     }
     if lost and (state.side in lost or not outcomes):
         return lost.get(state.side, next(iter(lost.values()))), "bad"
-    if broken is None and canonical is None:
+    if broken is None and fixed is None:
         return _first_run_hint(view, card), "text"
     if view.pair is not None and [outcome.verdict for outcome in view.pair] == ["FAIL", "PASS"]:
         alike = "Under the same faults" if view.runs["broken"].faults else "With the same workload"
         message = f"{alike}, the broken run {_describe_result(view.pair[0])} and the fixed run passed."
         return f"{message} Press t to change one setting, or v to rerun both.", "good"
     if view.pair is not None and view.pair[0].by_hand:
-        each = {outcome.variant: _describe_result(outcome) for outcome in view.pair}
-        is_same = len({*each.values()}) == 1
+        results = {outcome.variant: _describe_result(outcome) for outcome in view.pair}
+        is_same = len({*results.values()}) == 1
         result = (
-            f"both {each['broken']}"
+            f"both {results['broken']}"
             if is_same
-            else " and ".join(f"the {variant_name(side)} run {came}" for side, came in each.items())
+            else " and ".join(f"the {variant_name(side)} run {description}" for side, description in results.items())
         )
         return (
             f"Applied to both runs: {listed(view.pair[0].manual_actions())}. Result: {result}. "
@@ -223,10 +232,10 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
         )
     if view.pair is not None and (explanation := _explain_fixed_run(view, *view.pair)) is not None:
         return explanation
-    canonical_only = canonical is not None and (
+    fixed_only = fixed is not None and (
         broken is None or (view.is_from_earlier_session("broken") and not view.is_from_earlier_session("canonical"))
     )
-    shown = canonical if canonical_only else broken
+    shown = fixed if fixed_only else broken
     assert shown is not None
     if shown.verdict == "VACUOUS":
         return _explain_inconclusive(view.runs[shown.variant], shown)
@@ -249,85 +258,88 @@ def _describe_finished_runs(view: IncidentView, card: IncidentCard, ui: UiState)
     return f"{variant_name(shown.variant)}: {result}. Press v to run both variants with the same seed.", "text"
 
 
-def _explain_fixed_run(view: IncidentView, broken: Outcome, canonical: Outcome) -> Sentence | None:
+def _explain_fixed_run(view: IncidentView, broken: Outcome, fixed: Outcome) -> Sentence | None:
     """Explain an unexpected result of the fixed run, or return None if describing the broken run is enough."""
-    if (broken.verdict, canonical.verdict) == ("FAIL", "VACUOUS"):
-        message, style = _explain_inconclusive(view.runs["canonical"], canonical)
+    if (broken.verdict, fixed.verdict) == ("FAIL", "VACUOUS"):
+        message, style = _explain_inconclusive(view.runs["canonical"], fixed)
         return f"fixed: {message[0].lower()}{message[1:]}", style
-    if canonical.verdict == "FAIL":
-        failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(canonical)}"
+    if fixed.verdict == "FAIL":
+        failed = f"The fixed run {'also ' if broken.verdict == 'FAIL' else ''}{_describe_result(fixed)}"
         return f"{failed}, which is unexpected: this machine may be overloaded. Press v to rerun both.", "warn"
     return None
 
 
-def _describe_manual_run(card: IncidentCard, run: RunView, shown: Outcome) -> str:
+def _describe_manual_run(card: IncidentCard, run: RunView, outcome: Outcome) -> str:
     """Describe the manual actions, their result, and what `v` would repeat."""
     repeated = run.answers and {*run.answers} != {NO_FAULT}  # otherwise v uses the spec's faults
-    result = f"{shown.verdict} with {_violations(shown.violations.count)}"
-    settled = replace(shown, toggles=shown.toggles | run.toggles)  # includes changes made during the run
+    result = f"{outcome.verdict} with {_violations(outcome.violations.count)}"
+    settled = replace(outcome, toggles=outcome.toggles | run.toggles)  # includes changes made during the run
     modified = _changed_settings(card, settled)
-    done = manual_prompt.summarize_manual_faults(run)
-    if shown.variant != "broken":
-        again = ""
+    fault_summary = manual_prompt.summarize_manual_faults(run)
+    if outcome.variant != "broken":
+        rerun_hint = ""
     elif not repeated:
-        again = " Press v to run both variants with the original faults."
+        rerun_hint = " Press v to run both variants with the original faults."
     elif modified:  # settings changed by hand are not repeated
-        again = " Press v to repeat this in both runs, with default settings."
+        rerun_hint = " Press v to repeat this in both runs, with default settings."
     else:
-        again = " Press v to repeat this in both runs."
-    if not done:
-        return f"{result} after manual actions: {listed(shown.manual_actions())}.{again}"
+        rerun_hint = " Press v to repeat this in both runs."
+    if not fault_summary:
+        return f"{result} after manual actions: {listed(outcome.manual_actions())}.{rerun_hint}"
     if not modified:
-        return f"{done}: {result}.{again}"
-    is_partial_fix = shown.variant == "broken" and shown.verdict == "FAIL" and card.missing_fix(settled)
-    return f"With {modified}: {result}.{_still_needed(card, settled) if is_partial_fix else ''} {done}.{again}"
+        return f"{fault_summary}: {result}.{rerun_hint}"
+    is_partial_fix = outcome.variant == "broken" and outcome.verdict == "FAIL" and card.missing_fix(settled)
+    needed = _still_needed(card, settled) if is_partial_fix else ""
+    return f"With {modified}: {result}.{needed} {fault_summary}.{rerun_hint}"
 
 
-def _describe_changed_run(view: IncidentView, card: IncidentCard, shown: Outcome, modified: str) -> str:
+def _describe_changed_run(view: IncidentView, card: IncidentCard, outcome: Outcome, modified: str) -> str:
     """Describe the result of a run with changed settings: remaining violations and what the fix still needs."""
-    broken = shown.variant == "broken"
+    broken = outcome.variant == "broken"
     message = f"With only {modified}, the run" if broken else f"With {modified}, the fixed run"
     before = view.as_card if broken else 0
-    if shown.verdict != "FAIL":
-        lacking = card.missing_fix(shown) if broken else []
-        elsewhere = f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(card.cure) else ""
-        return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{elsewhere}"
-    rules = listed(_violated_rules(view.runs[shown.variant], shown), 3)
-    failed = f"{'still ' if 0 < before <= shown.violations.count else ''}{_describe_result(shown)}"
-    failed += f" instead of {grouped(before)}" if before > shown.violations.count else ""
-    needed = _still_needed(card, shown) if broken else ""
-    whole = f"{message} {failed}{f': {rules}' if rules else ''}.{needed}"
-    return whole if len(whole) <= ON_TWO_ROWS or not needed else f"{message} {failed}.{needed}"
+    if outcome.verdict != "FAIL":
+        lacking = card.missing_fix(outcome) if broken else []
+        fix_note = f" A reliable fix also needs {listed(lacking, 3)}." if 0 < len(lacking) < len(card.cure) else ""
+        return f"{message} passed{f' (before: {_violations(before)})' if before else ''}.{fix_note}"
+    rules = listed(_violated_rules(view.runs[outcome.variant], outcome), 3)
+    failed = f"{'still ' if 0 < before <= outcome.violations.count else ''}{_describe_result(outcome)}"
+    failed += f" instead of {grouped(before)}" if before > outcome.violations.count else ""
+    needed = _still_needed(card, outcome) if broken else ""
+    full_text = f"{message} {failed}{f': {rules}' if rules else ''}.{needed}"
+    return full_text if len(full_text) <= ON_TWO_ROWS or not needed else f"{message} {failed}.{needed}"
 
 
-def _violated_rules(run: RunView, shown: Outcome) -> list[str]:
+def _violated_rules(run: RunView, outcome: Outcome) -> list[str]:
     """Return the violated rules, most frequent first."""
-    by_count = sorted(shown.violations.by_rule, key=lambda rule: -shown.violations.by_rule[rule])
+    by_count = sorted(outcome.violations.by_rule, key=lambda rule: -outcome.violations.by_rule[rule])
     return [rule_display_name(run.view, rule) for rule in by_count]
 
 
-def _still_needed(card: IncidentCard, shown: Outcome) -> str:
+def _still_needed(card: IncidentCard, outcome: Outcome) -> str:
     """Name the missing settings of the minimal fix, or failing that the other settings of the fixed variant."""
-    if lacking := card.missing_fix(shown):
+    if lacking := card.missing_fix(outcome):
         return (
             f" The fix also needs {listed(lacking, 3)}."
             if len(lacking) < len(card.cure)
             else f" The fix is {listed(lacking, 3)}."
         )
-    besides = [
+    other_settings = [
         f"{toggle.name}={toggle.canonical}"
         for toggle in card.toggles
-        if shown.toggles.get(toggle.name) != toggle.canonical
+        if outcome.toggles.get(toggle.name) != toggle.canonical
     ]
-    return f" The fixed variant also sets {listed(besides, 3)}." if besides else ""
+    return f" The fixed variant also sets {listed(other_settings, 3)}." if other_settings else ""
 
 
-def _explain_inconclusive(run: RunView, shown: Outcome) -> Sentence:
+def _explain_inconclusive(run: RunView, outcome: Outcome) -> Sentence:
     """Explain why a run is inconclusive."""
-    if run.answers and set(run.answers) == {NO_FAULT} and shown.violations.count:
-        harm = f"the run still had {_violations(shown.violations.count)}: {listed(_violated_rules(run, shown), 3)}"
+    if run.answers and set(run.answers) == {NO_FAULT} and outcome.violations.count:
+        impact = (
+            f"the run still had {_violations(outcome.violations.count)}: {listed(_violated_rules(run, outcome), 3)}"
+        )
         why = "A verdict requires the fault: press v to run both variants with it."
-        return f"You skipped the fault, and {harm}. {why}", "warn"
+        return f"You skipped the fault, and {impact}. {why}", "warn"
     if run.answers and set(run.answers) == {NO_FAULT}:
         return (
             "You skipped the fault, and the system looked healthy. Press v to run both variants with the fault.",
@@ -338,18 +350,18 @@ def _explain_inconclusive(run: RunView, shown: Outcome) -> Sentence:
             "Inconclusive: the run timed out because this machine is busy. Press v to retry with more time.",
             "warn",
         )
-    missed = listed([name for name, met in shown.conditions().items() if not met], MISSED_MAX)
-    if shown.by_hand and (done := manual_prompt.summarize_manual_faults(run)):
+    missed = listed([name for name, met in outcome.conditions().items() if not met], MISSED_MAX)
+    if outcome.by_hand and (fault_summary := manual_prompt.summarize_manual_faults(run)):
         # A killed process that was never restarted can leave the workload unfinished.
-        unfinished = replace(run, faults=()).timed_out and not shown.violations.count
+        unfinished = replace(run, faults=()).timed_out and not outcome.violations.count
         result = (
             "the workload never finished, so the run is inconclusive"
             if unfinished
-            else f"the run {_describe_result(shown)}"
+            else f"the run {_describe_result(outcome)}"
         )
-        return f"{done}. Result: {result}. Press m to retry.", "text"
-    again = "" if shown.by_hand else " Press v to retry."
-    return f"The run is inconclusive. Conditions not met: {missed}.{again}", "warn"
+        return f"{fault_summary}. Result: {result}. Press m to retry.", "text"
+    rerun_hint = "" if outcome.by_hand else " Press v to retry."
+    return f"The run is inconclusive. Conditions not met: {missed}.{rerun_hint}", "warn"
 
 
 def _describe_result(outcome: Outcome) -> str:

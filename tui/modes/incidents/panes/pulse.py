@@ -18,9 +18,9 @@ from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, grouped, width_of
 
 BEHIND_BYTES = 64 * 1024  # a smaller backlog is normal between two polls of the record files
-ROOM_FOR_WORDS = 28  # cells reserved beside the glyphs of one side
-ALIKE = "▒ in both runs: "
-MANY = 20  # up to this many processes always get a glyph each
+LABEL_CELLS = 28  # cells reserved beside the glyphs of one side
+BOTH_RUNS_LABEL = "▒ in both runs: "
+GLYPHS_ALWAYS_MAX = 20  # up to this many processes always get a glyph each
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -33,10 +33,12 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     if view.pair is not None:
         broken = view.runs["broken"]
-        alike = (
-            _faults_that_fit(broken, width - len(ALIKE) - 1) if broken.faults else "no fault, only the settings differ"
+        shared_faults = (
+            _faults_that_fit(broken, width - len(BOTH_RUNS_LABEL) - 1)
+            if broken.faults
+            else "no fault, only the settings differ"
         )
-        return fit([[(f" {ALIKE}", "warn"), (alike, "text")]], width, height, ascii=ui.ascii)
+        return fit([[(f" {BOTH_RUNS_LABEL}", "warn"), (shared_faults, "text")]], width, height, ascii=ui.ascii)
     if not view.busy and (
         summary := _changed_run_summary(view, ui, width)
         or _late_fix_summary(view, ui)
@@ -52,7 +54,7 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
             (f"{NAMES[side]} ", "title" if chosen else "dim"),
             ("[", "faint"),
         ]
-        spans += _process_glyphs(run, ui, width // len(shown) - ROOM_FOR_WORDS)
+        spans += _process_glyphs(run, ui, width // len(shown) - LABEL_CELLS)
         spans += [("]", "faint"), (f" {count(sum(run.counts.values()), 'record')} ", "dim")]
         if run.behind >= BEHIND_BYTES:
             spans.append((f"{run.behind // 1024} kB behind ", "warn"))
@@ -81,16 +83,18 @@ def _changed_run_summary(view: IncidentView, ui: UiState, width: int) -> list[Sp
         outcome = view.runs[side].outcome if side in view.runs else None
         if outcome is None or outcome.by_hand or outcome.verdict not in ("FAIL", "PASS"):
             continue
-        had = {toggle.name: (getattr(toggle, side), outcome.toggles.get(toggle.name, "")) for toggle in view.toggles}
-        modified = {name: values for name, values in had.items() if values[0] != values[1]}
+        values_by_setting = {
+            toggle.name: (getattr(toggle, side), outcome.toggles.get(toggle.name, "")) for toggle in view.toggles
+        }
+        modified = {name: values for name, values in values_by_setting.items() if values[0] != values[1]}
         if modified:
             passed = outcome.verdict == "PASS"
             before = view.as_card if side == "broken" else 0
-            came_to = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
+            result_text = outcome.verdict if passed else f"FAIL {grouped(outcome.violations.count)}"
             prefix: Span = (f" {NAMES[side]} ", "title")
             result: list[Span] = [
                 (f"FAIL {grouped(before)} → " if before else "", "bad"),
-                (came_to, "good" if passed else "bad"),
+                (result_text, "good" if passed else "bad"),
                 (f", {_classify_result(view, outcome)}" if before else "", "text"),
             ]
             return [
@@ -143,8 +147,8 @@ def _classify_result(view: IncidentView, outcome: Outcome) -> str:
 
 def _process_glyphs(run: RunView, ui: UiState, room: int) -> list[Span]:
     """Return one glyph per process, or each distinct glyph with a count if they do not fit."""
-    signs = [process_glyph(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
-    if len(signs) <= max(room, MANY):
-        return signs
-    counted = Counter(signs).items()
-    return [(f"{' ' if place else ''}{sign}{count}", style) for place, ((sign, style), count) in enumerate(counted)]
+    glyphs = [process_glyph(process, run, ascii=ui.ascii) for process in ordered_processes(run)]
+    if len(glyphs) <= max(room, GLYPHS_ALWAYS_MAX):
+        return glyphs
+    counted = Counter(glyphs).items()
+    return [(f"{' ' if place else ''}{glyph}{count}", style) for place, ((glyph, style), count) in enumerate(counted)]

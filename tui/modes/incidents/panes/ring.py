@@ -1,7 +1,12 @@
 """A diagram of a consistent-hashing ring, with server status inside it.
 
-Each arc is drawn with the digit of its current owner: its own server, or the next one if that server is out. A server
-is out while the view's first column has a value for it. The second column counts the rows it received.
+Each arc is drawn with the last digit of its owner's name. If a server has been removed from the ring, the next server
+clockwise owns its arc.
+
+The data comes from the `[[view.column]]` tables of the incident spec, which hold one value per server:
+- Column 0 is non-empty while the server is removed from the ring.
+- Column 1 is the number of database rows that the server has received.
+- Further columns are shown as status text inside the ring.
 """
 
 from __future__ import annotations
@@ -19,7 +24,7 @@ from tui.widgets.drawing.spans import width_of
 WIDTH_LEAST = 44
 HEIGHT_LEAST = 6
 LABEL_CELLS = 10  # "●db3 +1200"
-BETWEEN = " · "
+SEPARATOR = " · "
 STEPS = 720  # more than the number of cells on any ring
 
 
@@ -32,15 +37,15 @@ def rows(run: RunView, ui: UiState, width: int, height: int) -> list[list[Span]]
     radius_x = width / 2 - LABEL_CELLS - 1
     radius_y = middle_y
 
-    def place(turn: float) -> Place:
+    def place(fraction: float) -> Place:
         """Return the position at a fraction of the circle, clockwise from the top."""
-        angle = 2 * math.pi * turn - math.pi / 2
+        angle = 2 * math.pi * fraction - math.pi / 2
         return round(middle_x + radius_x * math.cos(angle)), round(middle_y + radius_y * math.sin(angle))
 
     for (x, y), step in _thin_line([(place(step / STEPS), step) for step in range(STEPS)]):
-        natural = math.ceil(step * len(servers) / STEPS) % len(servers)
-        owner = _owner(run, natural)
-        canvas.put(x, y, servers[owner][-1], "dim" if owner == natural else "warn")
+        primary = math.ceil(step * len(servers) / STEPS) % len(servers)
+        owner = _owner(run, primary)
+        canvas.put(x, y, servers[owner][-1], "dim" if owner == primary else "warn")
     for number, name in enumerate(servers):
         _draw_server(run, ui, canvas, name, place(number / len(servers)))
     _draw_texts_inside(run, ui, canvas, round(2 * radius_x * 0.8) - 1)
@@ -59,14 +64,14 @@ def _thin_line(steps: list[tuple[Place, int]]) -> list[tuple[Place, int]]:
     return line
 
 
-def _owner(run: RunView, natural: int) -> int:
-    """Return the index of the first server from `natural` on that is in the ring, or `natural` if all are out."""
+def _owner(run: RunView, primary: int) -> int:
+    """Return the index of the first server from `primary` on that is in the ring, or `primary` if none is."""
     servers = run.view.ring
-    after = [(natural + turn) % len(servers) for turn in range(len(servers))]
-    return next((number for number in after if not _is_out(run, servers[number])), natural)
+    after = [(primary + offset) % len(servers) for offset in range(len(servers))]
+    return next((number for number in after if not _is_removed(run, servers[number])), primary)
 
 
-def _is_out(run: RunView, name: str) -> bool:
+def _is_removed(run: RunView, name: str) -> bool:
     cell = run.rows.get(name, {}).get(0)
     return cell is not None and bool(cell.value)
 
@@ -74,11 +79,11 @@ def _is_out(run: RunView, name: str) -> bool:
 def _draw_server(run: RunView, ui: UiState, canvas: Canvas, name: str, place: tuple[int, int]) -> None:
     """Draw a server's glyph on the ring, and its name and received row count outside."""
     x, y = place
-    sign, style = process_glyph(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
-    sent = run.rows.get(name, {}).get(1)
-    gained = f" +{sent.value} " if sent is not None else ""
+    glyph, style = process_glyph(run.processes.get(name, ProcessSeen(name)), run, ascii=ui.ascii)
+    received = run.rows.get(name, {}).get(1)
+    gained = f" +{received.value} " if received is not None else ""
     left = x < canvas.width // 2 - 1
-    canvas.put(x, y, sign, style)
+    canvas.put(x, y, glyph, style)
     # Separate the name from the ring's digits.
     canvas.put(x - len(name) - 1 if left else x + len(name) + 1, y, " ", "")
     canvas.put(
@@ -109,8 +114,8 @@ def _text_of_server(run: RunView, ui: UiState, name: str, width: int) -> list[li
         return []
     lines = [server_label(run, name, ui)]
     for part in parts:
-        if width_of(lines[-1]) + len(BETWEEN) + width_of(part) > width:
+        if width_of(lines[-1]) + len(SEPARATOR) + width_of(part) > width:
             lines.append([(" " * (2 + len(name)), ""), *part])
         else:
-            lines[-1] += [(BETWEEN if len(lines[-1]) > 2 else " ", "dim"), *part]
+            lines[-1] += [(SEPARATOR if len(lines[-1]) > 2 else " ", "dim"), *part]
     return lines

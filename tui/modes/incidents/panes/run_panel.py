@@ -4,7 +4,8 @@ Invariants:
 - Red values come from the spec's display conditions and carry a glyph. Only the first row shows the verdict.
 - If not all rows fit, rows that are red on either side or named by a violation are kept.
 - Corresponding rows are at the same height on both sides.
-- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest.
+- Columns are never truncated. If not all fit, both sides keep the same decisive ones and count the rest. A
+  column is decisive if the spec gives it a condition (`bad`, `good`, `same_as` or `until`).
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ RACK_CELLS_MIN = 15  # a narrower rack would truncate the state of its servers
 
 
 def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render one side's panel, or a preview of the incident if that side has not run yet."""
     run = view.runs.get(side)
     lines: list[list[Span]] = [_state_line(view, side)]
     if run is None or run.opened is None:
@@ -40,7 +42,9 @@ def rows_of(view: IncidentView, side: str, ui: UiState, width: int, height: int)
         if view.card is not None and view.card.built and side not in (*view.going, *view.waiting):
             lines.append([(" ", ""), (key, "key"), (" run this variant  ", "dim"), ("v", "key"), (" run both", "dim")])
         return fit([*lines, *_preview(view, side, width, height - len(lines) - 1)], width, height, ascii=ui.ascii)
-    both = [view.runs[one] for one in SIDES if one in view.runs and _has_same_rows(view.runs[one], run)]
+    both = [
+        view.runs[side_run] for side_run in SIDES if side_run in view.runs and _has_same_rows(view.runs[side_run], run)
+    ]
     if run.view.counter:
         counters = _counters(run)
         if _do_counters_fit(view, width):
@@ -62,9 +66,9 @@ def _preview(view: IncidentView, side: str, width: int, room: int) -> list[Row]:
         paragraphs = [text for key, _, texts in view.card.parts if key == "summary" for text in texts]
         least = len(paragraphs)
     else:
-        enough = view.card.cure
+        minimal_fix = view.card.cure
         fixes = [toggle for toggle in view.card.toggles if toggle.broken != toggle.canonical]
-        fixes.sort(key=lambda toggle: f"{toggle.name}={toggle.canonical}" not in enough)
+        fixes.sort(key=lambda toggle: f"{toggle.name}={toggle.canonical}" not in minimal_fix)
         paragraphs = [f"{toggle.name}={toggle.canonical}: {' '.join(toggle.help.split())}" for toggle in fixes]
         least = 1  # the settings are independent, and the minimal fix is listed first
     for kept in range(len(paragraphs), least - 1, -1):
@@ -76,8 +80,8 @@ def _preview(view: IncidentView, side: str, width: int, room: int) -> list[Row]:
 
 def _drawing_or_table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
     """Render the incident's diagram, or else a table, or else record counts."""
-    if (own := drawing(run, both, ui, width, room)) is not None:
-        return own
+    if (diagram := drawing(run, both, ui, width, room)) is not None:
+        return diagram
     return _table(run, both, ui, width, room) if run.view.column else _counts(run)
 
 
@@ -134,25 +138,26 @@ def _counters(run: RunView, room: int = 10_000) -> list[Span]:
     """Render the counters, keeping the decisive ones if not all fit."""
     parts: list[list[Span]] = []
     for i, (counter, cell) in enumerate(zip(run.view.counter, run.counters, strict=True)):
-        sign, style = counter_glyph_and_style(run, i)
+        glyph, style = counter_glyph_and_style(run, i)
         value = group_digits(format_cell(cell.value)) or "–"
-        parts.append([(f"{counter.title} ", "dim"), (f"{value} {sign}".rstrip(), style or "title"), ("  ", "")])
+        parts.append([(f"{counter.title} ", "dim"), (f"{value} {glyph}".rstrip(), style or "title"), ("  ", "")])
     kept = _columns_that_fit(run.view.counter, [width_of(part) - GAP for part in parts], room)
     return [("   ", ""), *(span for i in kept for span in parts[i])]
 
 
 def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    known = list(dict.fromkeys(name for one in both for name in one.rows))
+    """Render the spec's table for `run`. `both` holds the runs whose rows and columns must align with it."""
+    all_names = list(dict.fromkeys(name for side_run in both for name in side_run.rows))
     of_processes = run.view.rows == "process"
-    known = sorted(known, key=lambda name: (len(name), name)) if of_processes else known
-    names = _select_rows(known, both, max(0, room - 1))
-    hidden = len(known) - len(names) + run.rows_left_out
+    all_names = sorted(all_names, key=lambda name: (len(name), name)) if of_processes else all_names
+    names = _select_rows(all_names, both, max(0, room - 1))
+    hidden = len(all_names) - len(names) + run.rows_left_out
     texts = _texts(run, names)
     named = _named_by_verdict(run)
-    wide = [_texts(one, names) for one in both]
+    wide = [_texts(side_run, names) for side_run in both]
     begin = 1 + GAP + min(NAME_CELLS_MAX, max([len(run.view.title), *map(len, names)], default=0))
     cells = [
-        max([len(column.title), *(len(found[name][i][0]) for found in wide for name in names)])
+        max([len(column.title), *(len(rendered[name][i][0]) for rendered in wide for name in names)])
         for i, column in enumerate(run.view.column)
     ]
     columns = _columns_that_fit(run.view.column, cells, width - begin)
@@ -160,14 +165,14 @@ def _table(run: RunView, both: list[RunView], ui: UiState, width: int, room: int
     lines = [_heading(run, at)]
     for name in names:
         worst = {style for _, style in texts[name]}
-        sign = (
+        glyph = (
             process_glyph(run.processes[name], run, ascii=ui.ascii)
             if of_processes and name in run.processes
             else (" ", "")
         )
         if name in named and not {"bad", "warn"} & worst and not of_processes:
-            sign, worst = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
-        spans: list[Span] = [sign, (_truncate_name(name), "bad" if "bad" in worst else "")]
+            glyph, worst = ("✖", "bad"), {"bad"}  # a missing record has no cell to mark red
+        spans: list[Span] = [glyph, (_truncate_name(name), "bad" if "bad" in worst else "")]
         for i, column_at in at.items():
             pad(spans, column_at)
             spans.append(texts[name][i])
@@ -226,31 +231,38 @@ def _text(run: RunView, name: str, i: int, now_ns: int) -> Span:
             if cell.value is None
             else (f"{format_cell(cell.value)} {duration((now_ns - cell.at_ns) // 1_000)}", "warn")
         )
-    sign, style = glyph_and_style(run, name, i)
-    sign += " handled" if is_fault_handled(run, name, i) else ""
-    return f"{value_with_gauge(column, cell.value)}{f' {sign}' if sign else ''}", style
+    glyph, style = glyph_and_style(run, name, i)
+    glyph += " handled" if is_fault_handled(run, name, i) else ""
+    return f"{value_with_gauge(column, cell.value)}{f' {glyph}' if glyph else ''}", style
 
 
-def _select_rows(known: list[str], both: list[RunView], room: int) -> list[str]:
+def _select_rows(all_names: list[str], both: list[RunView], room: int) -> list[str]:
     """Select the rows to show, in their original order, leaving one line to count the omitted ones.
 
     Priority: red, named by a violation, different between the sides, with an open value, green (unless only one run is
     in progress), most recently changed.
     """
-    if len(known) <= room:
-        return known
-    going = [one for one in both if not one.over] or both  # ignore a finished run while another is in progress
-    cells = {name: [(one, cell) for one in going for cell in one.rows.get(name, {}).values()] for name in known}
-    newest = {name: max((cell.at_ns - one.went_ns for one, cell in cells[name]), default=0) for name in known}
-    bad = {name for name in known for one in both if _has_style(one, name, "bad")}
-    named = {name for one in both for name in _named_by_verdict(one)}
-    unlike = {name for name in known if _differs_between_sides(both, name)}
-    still_open = {name for name in known for one in both if _has_open_value(one, name)}
-    cured = {name for name in known for one in both if going == both and _has_style(one, name, "good")}
-    decisive = (bad, named, unlike, still_open, cured)
-    wanted = sorted(known, key=lambda name: (*(name not in group for group in decisive), -newest[name]))
+    if len(all_names) <= room:
+        return all_names
+    active = [
+        side_run for side_run in both if not side_run.over
+    ] or both  # ignore a finished run while another is in progress
+    cells = {
+        name: [(side_run, cell) for side_run in active for cell in side_run.rows.get(name, {}).values()]
+        for name in all_names
+    }
+    newest = {
+        name: max((cell.at_ns - side_run.went_ns for side_run, cell in cells[name]), default=0) for name in all_names
+    }
+    bad = {name for name in all_names for side_run in both if _has_style(side_run, name, "bad")}
+    named = {name for side_run in both for name in _named_by_verdict(side_run)}
+    differing = {name for name in all_names if _differs_between_sides(both, name)}
+    still_open = {name for name in all_names for side_run in both if _has_open_value(side_run, name)}
+    good = {name for name in all_names for side_run in both if active == both and _has_style(side_run, name, "good")}
+    decisive = (bad, named, differing, still_open, good)
+    wanted = sorted(all_names, key=lambda name: (*(name not in group for group in decisive), -newest[name]))
     kept = frozenset(wanted[: max(0, room - 1)])
-    return [name for name in known if name in kept]
+    return [name for name in all_names if name in kept]
 
 
 def _named_by_verdict(run: RunView) -> frozenset[str]:
@@ -258,7 +270,8 @@ def _named_by_verdict(run: RunView) -> frozenset[str]:
     if run.outcome is None or run.outcome.verdict != "FAIL":
         return frozenset()
     rows = (
-        next((name for name in one.subjects or () if name in run.rows), "") for one in run.outcome.violations.evidence
+        next((name for name in violation.subjects or () if name in run.rows), "")
+        for violation in run.outcome.violations.evidence
     )
     return frozenset(filter(None, rows))
 
@@ -286,5 +299,5 @@ def _has_style(run: RunView, name: str, style: str) -> bool:
 
 def _counts(run: RunView) -> list[list[Span]]:
     """Render the record counts by kind, for an incident that defines no table or diagram."""
-    found = sorted((key, count) for key, count in run.counts.items() if not key.startswith("trace/"))
-    return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in found]
+    counts = sorted((key, count) for key, count in run.counts.items() if not key.startswith("trace/"))
+    return [[(f" {key.replace('.jsonl:', '  '):<32}", "dim"), (str(count), "")] for key, count in counts]

@@ -51,9 +51,9 @@ def _progress_text(view: IncidentView, side: str, verb: str = "running", *, comp
     """Describe progress ("running 9 of about 21 s") against the expected duration, or else the spec's limit."""
     run = view.runs[side]
     assert run.opened is not None
-    about = view.expected_s.get(side, 0.0)
-    if run.workload_elapsed_s < about:
-        total = f"{'/~' if compact else ' of about '}{max(1.0, about):.0f}"
+    expected_s = view.expected_s.get(side, 0.0)
+    if run.workload_elapsed_s < expected_s:
+        total = f"{'/~' if compact else ' of about '}{max(1.0, expected_s):.0f}"
     else:
         total = f"{'/' if compact else ' of at most '}{run.opened.duration_s:.0f}"
     return f"{verb} {run.workload_elapsed_s:.0f}{total} s".lstrip()
@@ -64,22 +64,26 @@ def short_run_state(view: IncidentView, side: str, verb: str = "running", *, com
     text, style = run_state_text(view, side, verb, compact=compact)
     run = view.runs.get(side)
     if run is not None and run.outcome is not None:
-        found = run.outcome.violations.count
-        return f"{run.outcome.verdict}{f' {grouped(found)}' if found else ''}", style
+        violations = run.outcome.violations.count
+        return f"{run.outcome.verdict}{f' {grouped(violations)}' if violations else ''}", style
     return text, style
 
 
 def differing_toggles(view: IncidentView, side: str) -> list[tuple[str, str, str]]:
     """Return (name, value, style) for each setting that differs between the variants or from its default."""
-    now = view.shown_settings(side)
-    found: list[tuple[str, str, str]] = []
+    values = view.shown_settings(side)
+    differing: list[tuple[str, str, str]] = []
     for toggle in view.toggles:
-        changed = now.get(toggle.name) != getattr(toggle, side)
+        changed = values.get(toggle.name) != getattr(toggle, side)
         if changed or toggle.broken != toggle.canonical:
-            found.append(
-                (toggle.name, f"{now.get(toggle.name, '')}{CHANGED if changed else ''}", "warn" if changed else "dim")
+            differing.append(
+                (
+                    toggle.name,
+                    f"{values.get(toggle.name, '')}{CHANGED if changed else ''}",
+                    "warn" if changed else "dim",
+                )
             )
-    return found
+    return differing
 
 
 def _verdict_text(run: RunView) -> Span:
@@ -104,12 +108,13 @@ def state_of(process: ProcessSeen, run: RunView) -> str:
 
 def process_glyph(process: ProcessSeen, run: RunView, *, ascii: bool) -> Span:
     """Return the glyph and style for a process's state."""
-    like = _NODE_STATE_SHOWN[state_of(process, run)]
-    shape, plain, _ = SHAPES[like]
-    return plain if ascii else shape, like
+    node_state = _NODE_STATE_SHOWN[state_of(process, run)]
+    shape, plain, _ = SHAPES[node_state]
+    return plain if ascii else shape, node_state
 
 
 def letter_of(process: ProcessSeen, run: RunView) -> str:
+    """Return the state letter beside a process's glyph: "Z" paused, "X" down, "." exited, "…" not started."""
     return {"waiting": "…", "up": "", "paused": "Z", "gone": "X", "left": "."}[state_of(process, run)]
 
 
@@ -125,4 +130,5 @@ def effective_target(run: RunView, fault: FaultSeen) -> str:
 
 
 def has_manual_actions(run: RunView) -> bool:
+    """Return whether the user injected a fault or action, which has no step in the spec."""
     return any(fault.step < 0 for fault in run.faults)

@@ -19,15 +19,19 @@ GAP = 1
 
 def racks(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
     """Render racks side by side, with each server's values below its name if there is room."""
-    placed = run.view.racks
-    cells = (width - 1) // len(placed)
-    tall = max(map(len, placed.values()))
-    each = 2 if room > 2 * tall else 1
-    lines: list[list[Span]] = [[] for _ in range(1 + each * tall)]
-    for number, (rack, names) in enumerate(placed.items()):
+    servers_by_rack = run.view.racks
+    cells = (width - 1) // len(servers_by_rack)
+    servers_max = max(map(len, servers_by_rack.values()))
+    lines_per_server = 2 if room > 2 * servers_max else 1
+    lines: list[list[Span]] = [[] for _ in range(1 + lines_per_server * servers_max)]
+    for number, (rack, names) in enumerate(servers_by_rack.items()):
         column = [
             [(rack, "axis")],
-            *(line for name in names for line in (server_label(run, name, ui), _values_below_name(run, name))[:each]),
+            *(
+                line
+                for name in names
+                for line in (server_label(run, name, ui), _values_below_name(run, name))[:lines_per_server]
+            ),
         ]
         for line, spans in zip(lines, column, strict=False):
             pad(line, 1 + number * cells)
@@ -91,5 +95,5 @@ def values_of_server(run: RunView, name: str, first: int = 1) -> list[list[Span]
 
 
 def _value(run: RunView, name: str, i: int) -> Span:
-    sign, style = style_of(run, name, i)
-    return f"{format_cell(run.rows[name][i].value)} {sign}".rstrip(), style
+    glyph, style = style_of(run, name, i)
+    return f"{format_cell(run.rows[name][i].value)} {glyph}".rstrip(), style

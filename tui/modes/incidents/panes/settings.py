@@ -15,7 +15,7 @@ from tui.widgets.drawing.spans import fit, pad, window_around, wrapped
 GAP = 2
 LIVE = "live (t)"
 NEXT_RUN = "→ next run"
-ABOUT_FROM = 5  # minimum height for showing the selected setting's description
+DESCRIPTION_HEIGHT_MIN = 5  # minimum height for showing the selected setting's description
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -25,15 +25,17 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
     chosen = next((i for i, toggle in enumerate(view.toggles) if toggle.name == ui.of(IncidentState).toggle), 0)
     description = " ".join(view.toggles[chosen].help.split())
     # The description takes priority over the other settings.
-    about = wrapped(description, width - 1, "dim", "  ", lines_max=height - 2) if height >= ABOUT_FROM else []
-    shown = window_around(len(view.toggles), chosen, height - 1 - len(about))
+    description_rows = (
+        wrapped(description, width - 1, "dim", "  ", lines_max=height - 2) if height >= DESCRIPTION_HEIGHT_MIN else []
+    )
+    shown = window_around(len(view.toggles), chosen, height - 1 - len(description_rows))
     place = f" {chosen + 1} of {len(view.toggles)}" if len(shown) < len(view.toggles) else ""
     at = _columns(view, [view.toggles[i] for i in shown], place)
     lines: list[Row | list[Span]] = [
         _heading(view, place, at),
         *(_line(view, view.toggles[i], ui, at, chosen=i == chosen) for i in shown),
     ]
-    return fit([*lines, *about], width, height, ascii=ui.ascii)
+    return fit([*lines, *description_rows], width, height, ascii=ui.ascii)
 
 
 def cells_wanted(view: IncidentView) -> int:
@@ -54,13 +56,13 @@ def _columns(view: IncidentView, shown: list[Toggle], place: str) -> list[int]:
 
 def _value(view: IncidentView, side: str, name: str) -> tuple[str, bool]:
     """Return a setting's display value, and whether it applies only to the next run."""
-    next_one = view.settings(side).get(name, "")
-    later = (
+    next_value = view.settings(side).get(name, "")
+    is_pending = (
         side not in view.waiting
         and not view.accepts_commands(side)
-        and next_one != view.shown_settings(side).get(name, "")
+        and next_value != view.shown_settings(side).get(name, "")
     )
-    return (f"→{next_one}" if later else next_one), later
+    return (f"→{next_value}" if is_pending else next_value), is_pending
 
 
 def _heading(view: IncidentView, place: str, at: list[int]) -> list[Span]:
@@ -81,14 +83,14 @@ def _any_pending(view: IncidentView) -> bool:
 
 def _line(view: IncidentView, toggle: Toggle, ui: UiState, at: list[int], *, chosen: bool) -> list[Span]:
     state = ui.of(IncidentState)
-    over = "+cursor" if chosen else ""
-    spans: list[Span] = [("▸ " if chosen else "  ", "cursor" if chosen else ""), (toggle.name, f"title{over}")]
+    highlight = "+cursor" if chosen else ""
+    spans: list[Span] = [("▸ " if chosen else "  ", "cursor" if chosen else ""), (toggle.name, f"title{highlight}")]
     for i, side in enumerate(SIDES):
         pad(spans, at[i])
-        value, later = _value(view, side, toggle.name)
-        changed = not later and value != getattr(toggle, side)
+        value, is_pending = _value(view, side, toggle.name)
+        changed = not is_pending and value != getattr(toggle, side)
         value += CHANGED if changed else ""
-        style = "warn" if later or changed else "accent" if toggle.broken != toggle.canonical else "dim"
+        style = "warn" if is_pending or changed else "accent" if toggle.broken != toggle.canonical else "dim"
         spans.append((value, f"{style}{'+cursor' if chosen and side == state.side else ''}"))
     pad(spans, at[-1])
     live = toggle.hot and view.accepts_commands(state.side)

@@ -22,41 +22,45 @@ from tui.widgets.drawing.spans import pad, width_of
 SHADES = "·░░░▒▒▒▓▓█"
 MARK = "◆"
 GAP = 2
-PLACES_LEAST = 8
+STRIP_CELLS_MIN = 8
 
 
 def rows(run: RunView, width: int, room: int) -> list[list[Span]]:
     """Render a heading, then each row's other columns with its strip beside them."""
-    known = sorted(run.rows, key=lambda name: (len(name), name))
-    hidden = len(known) - room + 2 if len(known) > room - 1 else 0
-    names = known[: max(0, len(known) - hidden)]
+    all_names = sorted(run.rows, key=lambda name: (len(name), name))
+    hidden = len(all_names) - room + 2 if len(all_names) > room - 1 else 0
+    names = all_names[: max(0, len(all_names) - hidden)]
     if not names:
         return []
     column = run.view.column[-1]
     last = len(run.view.column) - 1
-    found = {name: _strip(run, name, last) for name in names}
+    strips = {name: _strip(run, name, last) for name in names}
     texts = {name: [_text(run, name, i) for i in range(last)] for name in names}
     starts = [1 + GAP + max(len(run.view.title), *map(len, names))]
     for i in range(last):
         starts.append(
             starts[-1] + GAP + max(len(run.view.column[i].title), *(len(texts[name][i][0]) for name in names))
         )
-    places = max(PLACES_LEAST, width - starts[-1] - 1)
-    longest = max([1, *(len(strip.levels) for strip in found.values())])
-    folds = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
-    pooled = -(-longest // (places * folds))
-    places = -(-longest // (pooled * folds))  # spread the longest strip evenly over its lines
-    lines = [_in_columns(starts, [(run.view.title, "axis"), *((one.title, "axis") for one in run.view.column)])]
+    places = max(STRIP_CELLS_MIN, width - starts[-1] - 1)
+    longest = max([1, *(len(strip.levels) for strip in strips.values())])
+    lines_per_strip = min((room - 1 - (hidden > 0)) // len(names), -(-longest // places))
+    pooled = -(-longest // (places * lines_per_strip))
+    places = -(-longest // (pooled * lines_per_strip))  # spread the longest strip evenly over its lines
+    lines = [
+        _in_columns(
+            starts, [(run.view.title, "axis"), *((column_spec.title, "axis") for column_spec in run.view.column)]
+        )
+    ]
     if pooled > 1:
         long = f", max of {pooled}"
         short = f" 1:{pooled}"
         lines[0].append((long if width_of(lines[0]) + len(long) <= width else short, "dim"))
     for name in names:
-        cells = _strip_cells(column, found[name], pooled)
+        cells = _strip_cells(column, strips[name], pooled)
         lines.append([*_in_columns(starts, [(name, ""), *texts[name], ("", "")]), *_merge_spans(cells[:places])])
         lines += [
             [(" " * starts[-1], ""), *_merge_spans(cells[at : at + places])]
-            for at in range(places, places * folds, places)
+            for at in range(places, places * lines_per_strip, places)
         ]
     return [*lines, [(f" … {hidden} more", "dim")]] if hidden else lines
 
@@ -72,8 +76,8 @@ def _strip(run: RunView, name: str, i: int) -> Strip:
 
 def _text(run: RunView, name: str, i: int) -> Span:
     cell = run.rows.get(name, {}).get(i)
-    sign, style = glyph_and_style(run, name, i)
-    return (f"{format_cell(cell.value)} {sign}".rstrip(), style) if cell is not None else ("·", "faint")
+    glyph, style = glyph_and_style(run, name, i)
+    return (f"{format_cell(cell.value)} {glyph}".rstrip(), style) if cell is not None else ("·", "faint")
 
 
 def _in_columns(starts: Sequence[int], spans: Sequence[Span]) -> list[Span]:
@@ -101,4 +105,4 @@ def _strip_cells(column: Column, strip: Strip, pooled: int) -> list[Span]:
 
 
 def _merge_spans(cells: Sequence[Span]) -> list[Span]:
-    return [("".join(sign for sign, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])]
+    return [("".join(glyph for glyph, _ in group), style) for style, group in groupby(cells, key=lambda cell: cell[1])]

@@ -28,15 +28,15 @@ def rows(run: RunView, ui: UiState, width: int, room: int) -> list[list[Span]]:
     column = [column.title for column in run.view.column].index(run.view.texts)
     cells = {name: run.rows[name].get(column) for name in run.processes if name in run.rows}
     texts = {name: str(cell.value) for name, cell in cells.items() if cell is not None}
-    each, left = divmod(room, max(1, len(texts)))
+    lines_each, spare = divmod(room, max(1, len(texts)))
     ranges = {name: _line_ranges(text, width - 3) for name, text in texts.items()}
-    first = _first_visible_line(texts, ranges, each - 1) if len({*texts.values()}) > 1 else 0
+    first = _first_visible_line(texts, ranges, lines_each - 1) if len({*texts.values()}) > 1 else 0
     lines: list[list[Span]] = []
     for number, (name, text) in enumerate(texts.items()):
-        others = [other for one, other in texts.items() if one != name]
-        high = each + (number < left) - 1
+        others = [other for other_name, other in texts.items() if other_name != name]
+        height = lines_each + (number < spare) - 1
         lines += [_title(run, ui, name, column, width, alike=all(other == text for other in others))]
-        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], high)
+        lines += _lines_of_text(text, differing_characters(text, others), ranges[name][first:], height)
     return lines
 
 
@@ -45,28 +45,28 @@ def _title(run: RunView, ui: UiState, name: str, column: int, width: int, *, ali
     spans: list[Span] = [process_glyph(run.processes[name], run, ascii=ui.ascii), (name, "title"), ("  ", "")]
     spans.append(("✓ in sync", "good") if alike else ("differs", "warn"))
     for i, cell in sorted(run.rows[name].items()):
-        figure = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
+        metric = [("  ", ""), (f"{run.view.column[i].title} ", "dim"), (format_cell(cell.value), "")]
         is_text = i == column or read_measure(run.view.column[i])[0] == "words"
-        if not is_text and cell.value is not None and width_of(spans) + width_of(figure) <= width:
-            spans += figure
+        if not is_text and cell.value is not None and width_of(spans) + width_of(metric) <= width:
+            spans += metric
     return spans
 
 
-def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], high: int) -> int:
+def _first_visible_line(texts: dict[str, str], ranges: dict[str, list[Range]], height: int) -> int:
     """Return the first line to show. All texts wrap identically until they diverge, so any one of them will do."""
     divergence, _ = common_affix_lengths(min(texts.values()), max(texts.values()))
     within = sum(end <= divergence for _, end in next(iter(ranges.values())))
-    return max(0, min(within, max(map(len, ranges.values())) - high))
+    return max(0, min(within, max(map(len, ranges.values())) - height))
 
 
-def _lines_of_text(text: str, different: list[bool], ranges: list[Range], high: int) -> list[list[Span]]:
-    """Render exactly `high` lines, so that the content below does not move."""
+def _lines_of_text(text: str, different: list[bool], ranges: list[Range], height: int) -> list[list[Span]]:
+    """Render exactly `height` lines, so that the content below does not move."""
     lines: list[list[Span]] = [
-        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:high]
+        [(" ", ""), *spans_with_differences(text, different, begin, end)] for begin, end in ranges[:height]
     ]
-    if lines and high < len(ranges):
+    if lines and height < len(ranges):
         lines[-1].append(("…", "dim"))
-    return [*lines, *([] for _ in range(high - len(lines)))]
+    return [*lines, *([] for _ in range(height - len(lines)))]
 
 
 def _line_ranges(text: str, width: int) -> list[Range]:
@@ -109,8 +109,10 @@ def _parts_missing_in_other(text: str, other: str) -> tuple[Range, ...]:
     for word in mine:
         starts.append(starts[-1] + len(word))
     found = []
-    for what, first, last, other_first, other_last in SequenceMatcher(None, mine, theirs, autojunk=False).get_opcodes():
-        if what in ("replace", "delete"):
+    for opcode, first, last, other_first, other_last in SequenceMatcher(
+        None, mine, theirs, autojunk=False
+    ).get_opcodes():
+        if opcode in ("replace", "delete"):
             before, after = common_affix_lengths("".join(mine[first:last]), "".join(theirs[other_first:other_last]))
             found.append((starts[first] + before, starts[last] - after))
     return tuple(found)

@@ -24,18 +24,18 @@ STYLE_PRIORITY = ("bad", "good", "")
 
 
 def rows(run: RunView, both: Sequence[RunView], ui: UiState, width: int, room: int) -> list[list[Span]]:
-    """Render the title line and the tiles."""
-    known = list(dict.fromkeys(name for one in both for name in one.rows))
+    """Render the title line and the tiles, aligned across the runs in `both`."""
+    row_names = list(dict.fromkeys(name for side_run in both for name in side_run.rows))
     count = len(run.view.column)
-    high = room - 1
+    height = room - 1
     # Narrow the gap if that gives every row its own position.
-    gap = next((gap for gap in (GAP, 1) if len(known) <= _tile_width(width, count, gap) * high), GAP)
+    gap = next((gap for gap in (GAP, 1) if len(row_names) <= _tile_width(width, count, gap) * height), GAP)
     cells = _tile_width(width, count, gap)
-    wide = 2 if -(-len(known) // (cells // 2)) <= high else 1  # space the glyphs out if there is room
+    wide = 2 if -(-len(row_names) // (cells // 2)) <= height else 1  # space the glyphs out if there is room
     across = cells // wide
-    pooled = -(-len(known) // (across * high)) or 1
-    places = [known[i : i + pooled] for i in range(0, len(known), pooled)]
-    titles = _titles(run, known, ui, pooled, cells)
+    pooled = -(-len(row_names) // (across * height)) or 1
+    places = [row_names[i : i + pooled] for i in range(0, len(row_names), pooled)]
+    titles = _titles(run, row_names, ui, pooled, cells)
     lines: list[list[Span]] = [[] for _ in range(1 + -(-len(places) // across))]
     for i in range(count):
         tile = [titles[i]]
@@ -53,9 +53,9 @@ def _tile_width(width: int, count: int, gap: int) -> int:
     return (width - 1 - gap * (count - 1)) // count
 
 
-def _titles(run: RunView, known: Sequence[str], ui: UiState, pooled: int, cells: int) -> list[list[Span]]:
+def _titles(run: RunView, row_names: Sequence[str], ui: UiState, pooled: int, cells: int) -> list[list[Span]]:
     """Render the titles with a pooling note, using the short note everywhere unless the long one fits in all tiles."""
-    titles = [_title(run, known, i, ui) for i in range(len(run.view.column))]
+    titles = [_title(run, row_names, i, ui) for i in range(len(run.view.column))]
     # Omit a count that would be truncated.
     titles = [title if width_of(title) <= cells else title[:-1] for title in titles]
     if pooled == 1:
@@ -66,14 +66,14 @@ def _titles(run: RunView, known: Sequence[str], ui: UiState, pooled: int, cells:
     return [[*title, (note, "dim")] if width_of(title) + len(note) <= cells else title for title in titles]
 
 
-def _title(run: RunView, known: Sequence[str], i: int, ui: UiState) -> list[Span]:
+def _title(run: RunView, row_names: Sequence[str], i: int, ui: UiState) -> list[Span]:
     """Render a tile's title with the number of bad rows, or else of good rows, or else of rows with a value."""
     column = run.view.column[i]
     process = run.processes.get(column.title)
-    signs = [glyph_and_style(run, name, i) for name in known if _value(run, name, i) is not None]
-    worst = min(signs, key=lambda sign: STYLE_PRIORITY.index(sign[1]), default=("", ""))
+    glyphs = [glyph_and_style(run, name, i) for name in row_names if _value(run, name, i) is not None]
+    worst = min(glyphs, key=lambda glyph: STYLE_PRIORITY.index(glyph[1]), default=("", ""))
     spans = [process_glyph(process, run, ascii=ui.ascii)] if process is not None else []
-    return [*spans, (column.title, "axis"), (f" {signs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
+    return [*spans, (column.title, "axis"), (f" {glyphs.count(worst)} {worst[0]}".rstrip(), worst[1] or "title")]
 
 
 def _value(run: RunView, name: str, i: int) -> object:
@@ -84,7 +84,7 @@ def _value(run: RunView, name: str, i: int) -> object:
 def _glyph(run: RunView, names: Sequence[str], i: int, wide: int) -> Span:
     """Return the glyph for a group of rows. A bad value takes priority, then a missing one."""
     candidates = [(*glyph_and_style(run, name, i), _value(run, name, i)) for name in names]
-    sign, style, value = next((one for one in candidates if one[1] == "bad"), None) or min(
-        candidates, key=lambda one: one[2] is not None
+    glyph, style, value = next((candidate for candidate in candidates if candidate[1] == "bad"), None) or min(
+        candidates, key=lambda candidate: candidate[2] is not None
     )
-    return ("·".ljust(wide), "faint") if value is None else ((sign or format_cell(value)[:1]).ljust(wide), style)
+    return ("·".ljust(wide), "faint") if value is None else ((glyph or format_cell(value)[:1]).ljust(wide), style)

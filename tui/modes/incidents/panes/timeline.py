@@ -1,5 +1,7 @@
 """The timeline pane: lanes for the faults, the vulnerable window and each process.
 
+The vulnerable window is the interval, defined in the incident spec, in which a fault triggers the bug.
+
 Invariants:
 - A process lane shows the state reported by the runner (up, paused or down), with marks for the process's records.
 - Both sides share one time scale.
@@ -36,7 +38,7 @@ ABBREVIATION_MIN = 3  # letters
 YOURS = " (you)"
 MANUAL_LABEL_CELLS = LABEL_CELLS - 1 - len(YOURS)
 TRACE_ROWS_MIN = 3  # rows
-LANES_LEAST = 3  # process lanes that take priority over the window lane
+LANES_MIN = 3  # process lanes that take priority over the window lane
 # Symbol, style and meaning. A narrow legend drops entries from the end; the window has its own labelled lane.
 LEGEND = (
     ("─", "follower", "up"),
@@ -89,11 +91,11 @@ def legend(width: int, entries: int = len(LEGEND), *, ascii: bool = False) -> Ro
 
 def _lane_priorities(runs: list[RunView]) -> dict[str, int]:
     """Map processes to lane priorities: 0 with a bad value, 1 with events. Quiet processes are omitted."""
-    found = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
+    priorities = {process.name: 1 for run in runs for process in run.processes.values() if has_events(run, process)}
     bad = (
         name for run in runs for name, cells in run.rows.items() if any(rank_of_cell(run, name, i) < 0 for i in cells)
     )
-    return found | dict.fromkeys(bad, 0)
+    return priorities | dict.fromkeys(bad, 0)
 
 
 def horizon_ns(runs: Iterable[RunView]) -> int:
@@ -113,6 +115,7 @@ class Scale:
         self.now_ns = max(run.ended_ns or run.now_ns, self.zero_ns)
 
     def place(self, at_ns: int) -> int:
+        """Return the index of the cell that contains `at_ns`, clamped to the lane."""
         return min(max(0, (at_ns - self.zero_ns) // self.cell_ns), self.cells - 1)
 
 
@@ -129,12 +132,13 @@ def has_events(run: RunView, process: ProcessSeen) -> bool:
 def _lines_of_side(
     run: RunView, side: str, ui: UiState, width: int, height: int, horizon_ns: int, priorities: dict[str, int]
 ) -> list[list[Span]]:
+    """Render one run's time axis, fault lanes, window lane, and as many process lanes as fit."""
     state = ui.of(IncidentState)
     scale = Scale(run, width - LABEL_CELLS - 1, horizon_ns)
     processes = ordered_processes(run)
     lines = [_axis(side, scale, horizon_ns), *_fault_lanes(run, scale)]
     window = _window_lane(run, scale)
-    if height - len(lines) - len(window) >= min(LANES_LEAST, len(processes)):
+    if height - len(lines) - len(window) >= min(LANES_MIN, len(processes)):
         lines += window
     room = height - len(lines)
     first = sorted(
@@ -148,8 +152,8 @@ def _lines_of_side(
     ]
     if rest := first[len(kept) :]:
         kind = "more" if priorities.keys() & set(rest) else "quiet"
-        way = "↑ ↓ to scroll" if ui.zoom else "z to show"
-        lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {way}", "dim")])
+        key_hint = "↑ ↓ to scroll" if ui.zoom else "z to show"
+        lines.append([(f" … {count(len(rest), f'{kind} process', f'{kind} processes')}: {key_hint}", "dim")])
     elif side == state.side and state.process in run.processes:
         lines += _last_traces(run, state.process, scale, height - len(lines))
     return lines
@@ -157,11 +161,11 @@ def _lines_of_side(
 
 def _last_traces(run: RunView, name: str, scale: Scale, room: int) -> list[list[Span]]:
     """Render a process's latest trace events if there is room. A gap between them reveals a pause."""
-    said = [mark for mark in run.marks if mark.process == name]
-    if room < TRACE_ROWS_MIN or not said:
+    marks = [mark for mark in run.marks if mark.process == name]
+    if room < TRACE_ROWS_MIN or not marks:
         return []
     lines: list[list[Span]] = [[(f" {name} trace", "axis")]]
-    for mark in said[-(room - 1) :]:
+    for mark in marks[-(room - 1) :]:
         at_ms = (mark.at_ns - scale.zero_ns) // 1_000_000
         lines.append([(f" {at_ms / 1_000:8.3f} s  ", "axis"), (f"{mark.event:<22} ", ""), (mark.text, "dim")])
     return lines
@@ -224,13 +228,13 @@ def _faults_by_lane(run: RunView) -> list[list[FaultSeen]]:
 
 def merge_typed_words(faults: Iterable[FaultSeen]) -> list[FaultSeen]:
     """Merge consecutive `type` actions on one editor, which would otherwise crowd out the faults."""
-    found: list[FaultSeen] = []
+    merged: list[FaultSeen] = []
     for fault in faults:
-        if fault.do == "type" and found and (found[-1].do, found[-1].target) == (fault.do, fault.target):
-            found[-1] = replace(fault, landed_ns=found[-1].landed_ns)
+        if fault.do == "type" and merged and (merged[-1].do, merged[-1].target) == (fault.do, fault.target):
+            merged[-1] = replace(fault, landed_ns=merged[-1].landed_ns)
         else:
-            found.append(fault)
-    return found
+            merged.append(fault)
+    return merged
 
 
 def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
@@ -244,10 +248,10 @@ def _lane_name(run: RunView, faults: list[FaultSeen], cells: int) -> str:
 def _fault_lane(run: RunView, faults: list[FaultSeen], scale: Scale) -> list[Span]:
     manual = faults[0].step < 0
     # Label manual faults, so that color is not the only signal.
-    said = (
+    label = (
         f"{_lane_name(run, faults, MANUAL_LABEL_CELLS)}{YOURS}" if manual else _lane_name(run, faults, LABEL_CELLS - 1)
     )
-    spans = _label(said, "accent" if manual else "warn")
+    spans = _label(label, "accent" if manual else "warn")
     cells = [" "] * scale.cells
     for fault in faults:
         begin = scale.place(fault.landed_ns)
@@ -292,18 +296,18 @@ def _window_lane(run: RunView, scale: Scale) -> list[list[Span]]:
 
 
 def _lane(run: RunView, process: ProcessSeen, scale: Scale, ui: UiState, *, chosen: bool) -> list[Span]:
-    sign, style = process_glyph(process, run, ascii=ui.ascii)
-    over = "+cursor" if chosen else ""
-    said = str(process.pid) if process.pid and not ui.presenting else ""
+    glyph, style = process_glyph(process, run, ascii=ui.ascii)
+    highlight = "+cursor" if chosen else ""
+    pid_text = str(process.pid) if process.pid and not ui.presenting else ""
     name = f"{process.name[:NAME_CELLS]:<{NAME_CELLS}} "
-    state = (f"{sign}{letter_of(process, run):<1} ", style)
+    state = (f"{glyph}{letter_of(process, run):<1} ", style)
     spans: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else "")]
     if process.between:  # a proxy's name is uninformative, so show its link in place of the PID
         room = LABEL_CELLS - 1 - len(process.name) - 1 - len(state[0])
         link = _link_label(process.between, room - 1)
-        spans += [(f"{process.name} ", f"title{over}"), state, (f"{link:<{room}}", "dim")]
+        spans += [(f"{process.name} ", f"title{highlight}"), state, (f"{link:<{room}}", "dim")]
     else:
-        spans += [(name, f"title{over}"), state, (f"{said:<{PID_CELLS}}"[:PID_CELLS], "dim")]
+        spans += [(name, f"title{highlight}"), state, (f"{pid_text:<{PID_CELLS}}"[:PID_CELLS], "dim")]
     assert width_of(spans) == LABEL_CELLS, "process and fault lanes must align"
     return [*spans, *lane_cells(run, process, scale)]
 
@@ -324,12 +328,12 @@ def lane_cells(run: RunView, process: ProcessSeen, scale: Scale) -> list[Span]:
             cells[place] = mark
         if span.state == "gone":
             cells[begin] = ("✖", "dead")
-    for folder, sign, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
+    for folder, glyph, style in (("trace", "•", "follower"), ("history", "•", "accent"), ("ledger", "┃", "title")):
         for key, beats in run.beats.items():
             if key.startswith(f"{folder}/{process.name}.jsonl:"):
                 for beat in beats:
                     if scale.zero_ns <= (beat + 1) * BEAT_NS and beat * BEAT_NS <= scale.now_ns:
-                        cells[scale.place(beat * BEAT_NS)] = (sign, style)
+                        cells[scale.place(beat * BEAT_NS)] = (glyph, style)
     return _merge_spans(cells)
 
 

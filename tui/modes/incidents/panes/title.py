@@ -35,17 +35,18 @@ def _width_needed(parts: list[list[Span]]) -> int:
 def _parts(
     view: IncidentView, ui: UiState, *, brief: bool, compact: bool = False, verb: str = "running"
 ) -> list[list[Span]]:
-    asks = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.asks) else []
+    """Return the parts of the title, most important first. `brief`, `compact` and an empty `verb` shorten them."""
+    badge = [waiting_badge(ui)] if ui.waiting and (ui.screen == "incidents" or not view.asks) else []
     if ui.screen == "incidents" or view.card is None:
         built = sum(1 for listed in view.listed if listed.built)
-        known = len(view.listed)
+        total = len(view.listed)
         return [
             [("INCIDENTS", "badge")],
-            *asks,
-            [(f"{known} available" if built == known else f"{built} of {known} available", "dim")],
+            *badge,
+            [(f"{total} available" if built == total else f"{built} of {total} available", "dim")],
         ]
     named = (f"{view.card.n:02} {view.card.slug}", "title")
-    parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *asks]
+    parts: list[list[Span]] = [[named] if brief else [("INCIDENT", "badge"), (" ", ""), named], *badge]
     side_asking = next((side for side, run in view.runs.items() if run.asks), "")
     if side_asking:
         parts.append([(run_state_text(view, side_asking)[0], "warn")])

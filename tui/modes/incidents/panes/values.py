@@ -1,6 +1,7 @@
 """Glyphs, styles and gauges for the values in a run panel.
 
 A bad value that occurs on both sides, or in a run that passed, is shown as an effect of the fault and never in red.
+The spec's conditions give each value a rank: -1 bad, 0 neutral, 1 good. `name` is a row and `i` a column index.
 """
 
 from __future__ import annotations

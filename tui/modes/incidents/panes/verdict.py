@@ -15,7 +15,7 @@ from tui.widgets.drawing.blocks import visible_blocks
 from tui.widgets.drawing.spans import fit, group_digits, grouped, width_of, wrapped
 
 LINES_MAX = 8
-VIOLATIONS_LEAST = 3
+VIOLATIONS_MIN = 3
 
 
 def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -34,29 +34,31 @@ def rows(view: IncidentView, ui: UiState, width: int, height: int) -> list[Row]:
         )
     outcome = run.outcome
     entries = [*head, *_rules(run.view, outcome, width - width_of(head))]
-    figures: list[Span] = [
+    metrics: list[Span] = [
         (f"   {name} {group_digits(f'{value:g}')}", "dim") for name, value in outcome.metrics.items()
     ]
-    lines: list[Sequence[Span]] = [_drop_overflow([*entries, *figures], width, kept=len(entries))]
-    found = _violations(outcome, ui, width)
-    least = min(len(found), VIOLATIONS_LEAST)  # violations take priority over conditions
+    lines: list[Sequence[Span]] = [_drop_overflow([*entries, *metrics], width, kept=len(entries))]
+    blocks = _violations(outcome, ui, width)
+    least = min(len(blocks), VIOLATIONS_MIN)  # violations take priority over conditions
     for part in _conditions_that_fit(outcome, width, height - len(lines) - least):
         lines += part
     room = height - len(lines)
-    if found:
-        shown = visible_blocks(found, min(state.finding, len(found) - 1), room)
-        lines += chain(*(found[i] for i in shown))
+    if blocks:
+        shown = visible_blocks(blocks, min(state.finding, len(blocks) - 1), room)
+        lines += chain(*(blocks[i] for i in shown))
     return fit(lines, width, height, ascii=ui.ascii)
 
 
 def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[Row]]:
     """Render the coverage conditions. If not all fit, put unmet ones first and count the rest."""
-    entries = [(trouble, " ! ", "bad", "bad") for trouble in outcome.problems()]
+    entries = [(problem, " ! ", "bad", "bad") for problem in outcome.problems()]
     entries += [
         (name, *((" ✓ ", "good", "dim") if met else (" ✗ ", "bad", ""))) for name, met in outcome.conditions().items()
     ]
     most = max(1, min(LINES_MAX, room))
-    parts = [wrapped(text, width, style, sign, sign_style, lines_max=most) for text, sign, sign_style, style in entries]
+    parts = [
+        wrapped(text, width, style, glyph, sign_style, lines_max=most) for text, glyph, sign_style, style in entries
+    ]
     if sum(map(len, parts)) <= room:
         return parts
     met = [sign_style == "good" for _, _, sign_style, _ in entries]
@@ -64,8 +66,8 @@ def _conditions_that_fit(outcome: Outcome, width: int, room: int) -> list[list[R
     met.sort()
     kept = next((n for n in range(len(parts), 0, -1) if sum(map(len, parts[:n])) < room), 0)
     if kept:
-        sign = (" ✓ ", "good") if met[kept] else (" … ", "dim")
-        return [*parts[:kept], [(sign, (f"{len(parts) - kept} more", "dim"))]]
+        glyph = (" ✓ ", "good") if met[kept] else (" … ", "dim")
+        return [*parts[:kept], [(glyph, (f"{len(parts) - kept} more", "dim"))]]
     return [] if outcome.violations.evidence else parts[:1]
 
 
@@ -91,7 +93,7 @@ def _drop_overflow(spans: list[Span], width: int, kept: int) -> list[Span]:
 
 def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
     """Render each violation, wrapped, with its record locations if they fit on the same row."""
-    found: list[list[Row]] = []
+    blocks: list[list[Row]] = []
     for i, evidence in enumerate(outcome.violations.evidence):
         chosen = i == min(ui.of(IncidentState).finding, len(outcome.violations.evidence) - 1)
         first, *more = wrapped(
@@ -99,5 +101,5 @@ def _violations(outcome: Outcome, ui: UiState, width: int) -> list[list[Row]]:
         )
         head: list[Span] = [("▸" if chosen else " ", "cursor" if chosen else ""), ("✖ ", "bad"), *first[1:]]
         beside = [] if more else [(f"  {record}", "dim") for record in evidence.records]
-        found.append([tuple(_drop_overflow([*head, *beside], width, kept=len(head))), *more])
-    return found
+        blocks.append([tuple(_drop_overflow([*head, *beside], width, kept=len(head))), *more])
+    return blocks

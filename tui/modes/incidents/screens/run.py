@@ -120,13 +120,13 @@ class RunScreen(ModeScreen):
         if not self.single:
             below_lines = BELOW_LINES_WIDE if self.has_class("-wide") else BELOW_LINES
             left = max(COURSE_LINES_LEAST, self.size.height - FRAME_LINES - below_lines - self._comparison_lines)
-            course.height = self._course_lines(nodes, left if self._comparison_lines else 0)
+            course.height = self._timeline_lines(nodes, left if self._comparison_lines else 0)
             below.height = below_lines
         else:
-            course.height = min(COURSE_LINES_MAX_STACKED, self._course_lines(nodes)) if stacked else "1fr"
+            course.height = min(COURSE_LINES_MAX_STACKED, self._timeline_lines(nodes)) if stacked else "1fr"
             below.height = "1fr"
 
-    def _course_lines(self, lanes: int, left: int = 0) -> int:
+    def _timeline_lines(self, lanes: int, left: int = 0) -> int:
         """Return the timeline's height. `left` is the space a comparison leaves, or 0 if run panels are shown."""
         most = left or (COURSE_LINES_MAX_WIDE if self.has_class("-wide") else COURSE_LINES_MAX)
         return min(most, COURSE_FRAME + max(1, lanes))
