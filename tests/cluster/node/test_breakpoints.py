@@ -24,7 +24,7 @@ class Bench:
     def __init__(self, *texts: str) -> None:
         self.lost: list[tuple[Any, ...]] = []
         replica = SimpleNamespace(node="n1", leader_hint="n2")
-        recorder = SimpleNamespace(replica=replica, recent_steps=[], lost=lambda *told: self.lost.append(told))
+        recorder = SimpleNamespace(replica=replica, recent_steps=[], record_drop=lambda *told: self.lost.append(told))
         self.inbox = Inbox(lambda: None)
         self.traps = BreakpointInbox(self.inbox, cast(StepRecorder, recorder))
         self.traps.patterns, self.traps.version = parse_breakpoints(texts), 3

@@ -16,7 +16,7 @@ def looks(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[str]]:
     """Record each full collection, and restore the collector's settings afterwards."""
     made: list[str] = []
     limits = gc.get_threshold()
-    monkeypatch.setattr(idle_gc.gc, "purge_tombstones", lambda: made.append("look"))
+    monkeypatch.setattr(idle_gc.gc, "collect", lambda: made.append("look"))
     monkeypatch.setattr(idle_gc.gc, "get_count", lambda: (0, 0, idle_gc.DUE_AFTER))
     yield made
     gc.set_threshold(*limits)

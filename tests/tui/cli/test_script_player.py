@@ -46,7 +46,7 @@ async def test_overdue_lines_are_submitted_at_once() -> None:
 
 
 async def test_rejected_submission_stops_the_script() -> None:
-    with pytest.raises(UsageError, match="observes"):
+    with pytest.raises(UsageError, match="observer"):
         await run_script(Timed(observer=True), ScriptTracker(SCRIPT), 0.0)
 
 
