@@ -47,12 +47,12 @@ class Holds(OwnedRedisKeys):
         prefix_length = len(self._key(""))
         return [key[prefix_length:] for key in await self._port.keys(self._key(""))]
 
-    async def renew_lease(self, worker_id: str, ttl_ms: int) -> None:
-        """Renew a worker's lease for `ttl_ms`. `worker_id` identifies the worker process, as in "w1/4711"."""
-        await self._port.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{worker_id}",), ttl_ms)
+    async def renew_lease(self, life: str, ttl_ms: int) -> None:
+        """Renew a worker's lease for `ttl_ms`. `life` identifies the worker process, as in "w1/4711"."""
+        await self._port.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
 
-    async def has_lease(self, worker_id: str) -> bool:
-        return await self._port.get(f"{self._prefix}{_LEASE_PREFIX}{worker_id}") is not None
+    async def has_lease(self, life: str) -> bool:
+        return await self._port.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
 
     def _key(self, unit: str) -> str:
         return f"{self._prefix}{PREFIX}{unit}"

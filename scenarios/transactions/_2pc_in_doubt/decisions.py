@@ -25,7 +25,7 @@ _RETRY_S = 0.05
 
 
 class DecisionLog(Protocol):
-    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
+    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
         """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
 
 
@@ -41,11 +41,11 @@ class LocalDecisionLog:
         self._decisions: dict[str, Outcome] = {line["txn"]: line["outcome"] for line in lines}
         self._file = LineFile(path)
 
-    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
+    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
         if txn not in self._decisions:
-            self._file.write({"txn": txn, "outcome": proposed})
+            self._file.write({"txn": txn, "outcome": wanted})
             self._file.sync()
-            self._decisions[txn] = proposed
+            self._decisions[txn] = wanted
         return self._decisions[txn]
 
 
@@ -56,13 +56,13 @@ class ReplicatedDecisionLog:
         self._kv = kv
         self._prefix = prefix
 
-    async def decide(self, txn: str, proposed: Outcome) -> Outcome:
+    async def decide(self, txn: str, wanted: Outcome) -> Outcome:
         key = f"{self._prefix}decision/{txn}"
         absent = Compare(key, "create", "=", 0)
         while True:
             try:
-                if (await self._kv.txn((absent,), (Put(key, proposed),))).succeeded:
-                    return proposed
+                if (await self._kv.txn((absent,), (Put(key, wanted),))).succeeded:
+                    return wanted
                 entry = await self._kv.get(key)
                 assert entry is not None
                 return "commit" if entry.value == "commit" else "abort"

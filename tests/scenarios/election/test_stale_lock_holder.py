@@ -49,7 +49,7 @@ def test_double_charge_evidence_says_whether_fencing_would_help(
         Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": who, "token": token})
         for at, (who, token) in enumerate((first, again), 1)
     ]
-    assert [found.text for found in oracle._violations(["o1"], charged, certain={"o1"})] == [said]
+    assert [found.text for found in oracle._violations(["o1"], charged, expected_charged={"o1"})] == [said]
 
 
 @pytest.mark.slow

@@ -130,7 +130,7 @@ class RecordingVisit:
         self.left = False
         self.finished = asyncio.Event()
 
-    def say(self, line):
+    def send_command(self, line):
         self.sent.append(line)
 
     def leave(self):

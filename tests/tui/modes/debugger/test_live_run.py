@@ -19,7 +19,7 @@ class FrozenDebugger:
         self.run, self.step, self.held, self.lost = RecordedRun(opened(), over=False), 0, (), ""
         self.view = SimpleNamespace(frozen=True, stood_us=0)
 
-    async def ask(self, line: str) -> Answer:
+    async def execute(self, line: str) -> Answer:
         return Answer(step=0, at_us=0, future="a", text=(f"{line}: done",))
 
 
