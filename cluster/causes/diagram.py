@@ -342,7 +342,7 @@ def _is_rejection(sent: SentMessage) -> bool:
 
 
 class _Folds:
-    """Collapses consecutive routine rows into folds. Gossip is never shown alone: it waits for the next fold."""
+    """Collapses consecutive routine rows into folds. Gossip has no rows of its own: it waits for the next fold."""
 
     def __init__(self) -> None:
         self._rows: list[DiagramRow] = []
@@ -375,6 +375,9 @@ class _Folds:
         for row in newest:
             folds.add(row)
         folds._fold(quiet=True)
+        if folds._waiting:  # gossip that was waiting behind too few routine rows for a fold
+            folds._previous_row_us = folds._rows[-1].at_us
+            folds._fold(quiet=True)
         return tuple(folds._rows)
 
     def wait(self, row: DiagramRow) -> None:

@@ -58,6 +58,17 @@ def test_every_received_or_lost_message_is_in_one_row(story: RunTrace) -> None:
     assert sum(lost for _, lost in counts) == len(story.losses)
 
 
+def test_no_message_is_left_out_wherever_the_trace_ends(story: RunTrace) -> None:
+    growing = RunTrace()
+    diagram = Diagram(growing)
+    for record in sorted([*story.events, *story.turns, *story.losses], key=lambda one: one.step)[:600]:
+        growing.add(record)
+        rows = diagram.rows()
+        received = sum(1 for turn in growing.turns if turn.sender)
+        assert sum(row.count for row in rows) == received + len(growing.losses), record.step
+        assert [row.at_us for row in rows] == sorted(row.at_us for row in rows), record.step
+
+
 def test_cause_is_above_its_effect(story: RunTrace) -> None:
     """Gossip is excluded, because it is counted in any row that has room."""
     rows = expand_folds(
