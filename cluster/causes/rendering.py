@@ -21,7 +21,7 @@ _VOTER_ROLES: Final = ("follower", "precandidate", "candidate", "leader")
 _LOSS_CAUSES: Final = {
     "cut": "network partition",
     "loss": "packet loss",
-    "throttle": "throttled link overflowed",
+    "throttle": "throttle queue was full",
     "down": "receiver down",
     "full": "receiver paused, buffers full",
     "dropped": "dropped by the user",

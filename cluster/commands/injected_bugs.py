@@ -1,4 +1,4 @@
-"""The protocol bugs that `--break` can inject, each with a description and the commands that expose it.
+"""The protocol bugs that `--break` can inject, with descriptions and, for some, the commands that expose them.
 
 Invariant: every injectable bug is listed, and all of its commands parse.
 """

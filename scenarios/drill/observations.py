@@ -94,7 +94,10 @@ class BatchObservation(msgspec.Struct, frozen=True):
         return self.opened_s + (line.at_ns - self.opened_ns) / NS
 
     def matching(self, wanted: str = "", process: str = "") -> tuple[ObservedLine, ...]:
-        """Return the lines that contain `wanted`, ignoring case, from one process or from all."""
+        """Return the lines whose text or process name contains `wanted`, ignoring case, optionally of one process.
+
+        Without any filter, `steady` lines are left out.
+        """
         wanted = wanted.strip("/\"'“” ").lower()
         if not wanted and not process:
             return tuple(line for line in self.lines if not line.steady)

@@ -2,6 +2,7 @@
 
 Invariants:
 - A process's state comes from its parent's `waitpid`, and is written to `supervisor.jsonl` before it is acted on.
+  Stops and continues that belong to a freeze are not written.
 - `close` leaves no process behind, paused ones included. If the runner is killed, the zygote kills them instead.
 - A process that has announced that it will stop itself is not sent SIGSTOP. If that signal arrived first, the
   process would stop itself again right after being resumed.

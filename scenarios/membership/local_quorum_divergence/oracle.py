@@ -21,7 +21,7 @@ Newest = Mapping[str, tuple[int, str | None]]
 
 
 def judge(records: Records, params: Params) -> Judgement:
-    """Check that both datacenters ended with the same value for every key."""
+    """Check that both datacenters ended with the same value for every key that was not written recently."""
     disks = [line for line in records.ledger("auditor") if line["kind"] == "held"]
     disk_by_node = {line["node"]: line for line in disks}
     partitions = (line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND)

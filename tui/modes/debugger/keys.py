@@ -208,7 +208,7 @@ ACTIONS = (
         label="Cmd",
         about=(
             "Type a debugger command: to, why, show, drop, delay, crash n3 for 1s, save, export. "
-            "tab completes, ↑ recalls."
+            "Press tab to complete, ↑ for history."
         ),
         keywords="type a debugger command",
     ),

@@ -153,7 +153,7 @@ ACTIONS = (
         label="Cmd",
         about=(
             "Type a drill command: ack, status, ps, log, find, pin, diagnose, mitigate, resolve. "
-            "tab completes, ↑ recalls."
+            "Press tab to complete, ↑ for history."
         ),
         keywords="type a drill command",
     ),

@@ -401,7 +401,7 @@ ACTIONS = (
         group="tool",
         label="Cmd",
         who="operator",
-        about="Open the command line. tab completes, ↑ recalls.",
+        about="Open the command line. Press tab to complete, ↑ for history.",
         keywords="type any command",
         order=-1,
     ),
@@ -537,7 +537,7 @@ ACTIONS = (
         group="recording",
         label="Speed",
         who="replay",
-        about="Play slower ([ or -) or faster (] or +).",
+        about="Slow down or speed up the playback. The - and + keys also work.",
         keywords="play slower",
     ),
     Action(
