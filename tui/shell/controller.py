@@ -56,7 +56,7 @@ class QuitOption(NamedTuple):
 
 
 class QuitNotice(NamedTuple):
-    """What quitting would stop. The shell asks for confirmation if any controller returns a `sentence`."""
+    """A warning about work that quitting would stop. If any controller sets `sentence`, the user must confirm."""
 
     sentence: str = ""
     option: QuitOption | None = None

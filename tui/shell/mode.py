@@ -49,7 +49,7 @@ class Footer(NamedTuple):
 
 
 class ModeHelp(NamedTuple):
-    """What a mode adds to the help screen, besides its keys.
+    """A mode's additions to the help screen, besides its keys.
 
     Attributes:
         legend: The symbols of the current screen, by section.
