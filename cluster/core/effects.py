@@ -15,6 +15,7 @@ from cluster.core.detect.events import VerdictChanged as VerdictChanged
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.gossip.ready import RumourReceived as RumourReceived
 from cluster.core.kv.ops import Operation, Reply
+from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.raft.ready import ChangeMembership, Froze, Persist, Persisted, RaftEvent, Received, Tick
 from cluster.core.types import NodeId
@@ -79,7 +80,14 @@ class Met(msgspec.Struct, frozen=True, gc=False):
     nodes: tuple[NodeId, ...]
 
 
-ReplicaInput = Tick | FromPeer | FromGossip | FromClient | FromClients | Persisted | Order | Met | Froze
+class Retune(msgspec.Struct, frozen=True, gc=False):
+    """Replaces the gossip and failure detector policies. Change the interval with `policy.with_gossip_interval`."""
+
+    gossip: GossipPolicy
+    detect: DetectPolicy
+
+
+ReplicaInput = Tick | FromPeer | FromGossip | FromClient | FromClients | Persisted | Order | Met | Froze | Retune
 
 
 class SendPeer(msgspec.Struct, frozen=True, gc=False):

@@ -141,3 +141,17 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
     ringstore: RingstorePolicy = RingstorePolicy()
     # A longer gap in the node's own clock counts as a local pause (SIGSTOP, GC, suspend), not as silence of its peers.
     freeze_gap_us: Micros = 100 * MS
+
+
+def with_gossip_interval(policy: Policy, interval_us: Micros) -> Policy:
+    """Return `policy` with another gossip interval, and the detector's first estimate scaled by the same factor.
+
+    The estimate seeds the arrival window and sets its outlier cutoff. If it stayed, a much longer interval would make
+    every heartbeat an outlier.
+    """
+    estimate_us = max(1, policy.detect.first_estimate_us * interval_us // policy.gossip.interval_us)
+    return msgspec.structs.replace(
+        policy,
+        gossip=msgspec.structs.replace(policy.gossip, interval_us=interval_us),
+        detect=msgspec.structs.replace(policy.detect, first_estimate_us=estimate_us),
+    )

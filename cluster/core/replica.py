@@ -26,6 +26,7 @@ from cluster.core.effects import (
     Order,
     ReplicaInput,
     Report,
+    Retune,
     SendGossip,
     SendPeer,
     SendReply,
@@ -91,6 +92,7 @@ class Replica:
     Attributes:
         raft: None on an observer, until it receives its first Raft message.
         due_us: The time at which the next `Tick` is due.
+        advanced_heartbeats: The nodes whose generation or heartbeat the latest `FromGossip` input advanced.
     """
 
     def __init__(
@@ -126,9 +128,10 @@ class Replica:
         self._compaction = SnapshotTrigger(policy.raft.snapshot_every, snapshot)
         self._gossip_or_detector_due_us: Micros = 0  # the earlier of the gossip and failure detector deadlines
         self.due_us: Micros = 0
+        self.advanced_heartbeats: list[NodeId] = []
 
     def retune(self, policy: RaftPolicy) -> None:
-        """Replace the Raft policy at runtime. The snapshot interval keeps its initial value."""
+        """Replace the Raft policy, except for the snapshot interval. The `Retune` input replaces the other policies."""
         self._policy = policy
         if self.raft is not None:
             self.raft.retune(policy)
@@ -190,7 +193,9 @@ class Replica:
         self._check_detector(now, effects)
 
     def _on_gossip(self, input: FromGossip, now: Micros, effects: list[Effect]) -> None:
-        self._process_gossip_ready(self.gossip.step(GossipReceived(input.sender, input.message), now), now, effects)
+        ready = self.gossip.step(GossipReceived(input.sender, input.message), now)
+        self.advanced_heartbeats = ready.evidence
+        self._process_gossip_ready(ready, now, effects)
 
     def _on_order(self, input: Order, now: Micros, effects: list[Effect]) -> None:
         if input.verb == "transfer":
@@ -224,6 +229,11 @@ class Replica:
         self.detector.record_local_pause(input.gap_us, now)
         self._refresh_deadline()
         self._step_raft(input, now, effects)
+
+    def _on_retune(self, input: Retune, now: Micros, effects: list[Effect]) -> None:
+        self.gossip.retune_now(input.gossip, now)
+        self.detector.retune(input.detect, now)
+        self._check_detector(now, effects)
 
     # ---- clients ---------------------------------------------------------------------------------------------
 
@@ -428,4 +438,5 @@ INPUT_HANDLERS: dict[type, Callable[[Replica, Any, Micros, list[Effect]], None]]
     Order: Replica._on_order,
     Met: Replica._on_new_nodes,
     Froze: Replica._on_pause,
+    Retune: Replica._on_retune,
 }

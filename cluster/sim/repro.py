@@ -24,8 +24,9 @@ from cluster.sim.setup import Setup, check_setup, sample_environment
 from cluster.text.documents import DocumentError, decode_json
 from cluster.text.plaintext import TextDecodeError, decode_text
 
-# Version 2 added scripts, 3 debugger overrides and runs without a violation, and 4 the revisions and the recording.
-VERSION: Final = 4
+# Version 2 added scripts, 3 debugger overrides and runs without a violation, 4 the revisions and the recording, and 5
+# the gossip rate, tuning and workload.
+VERSION: Final = 5
 # Raise this when a change to the protocols or the simulator alters the run of an existing seed. The repro corpus in the
 # tests detects that.
 SIMULATOR_REVISION: Final = 1
@@ -119,6 +120,8 @@ def _decode(text: str, name: str) -> Repro:
     setup = repro.setup
     if setup.script and "script_revision" not in stored.setup:
         setup = msgspec.structs.replace(setup, script_revision=1)
+    if setup.script and "gossip_rate_revision" not in stored.setup:
+        setup = msgspec.structs.replace(setup, gossip_rate_revision=1)
     edited = bool(stored.setup_hash) and stored.setup_hash != _hash_setup(stored.setup)
     return msgspec.structs.replace(repro, setup=setup, edited=edited)
 

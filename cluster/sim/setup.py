@@ -8,6 +8,7 @@ Invariant: equal setups produce identical runs.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from types import MappingProxyType
 
@@ -47,8 +48,11 @@ STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
 # The version of the script semantics. A repro without one was saved with revision 1, and replays only with those rules.
 SCRIPT_REVISION = 2
+# The version of the rule in `uses_live_gossip_rate`. In revision 1, `rumour` in a script did not select the live rate.
+GOSSIP_RATE_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
+_GOSSIP_COMMAND = re.compile(r"at \S+ (every \S+ (for \S+ )?)?(rumou?r|tune)\b")
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
@@ -65,6 +69,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
             third of the lower bound.
         script: Additional user commands, timed from the election of the first leader.
         overrides: Debugger actions at single steps ("before 877 drop m906").
+        tuning: Initial gossip and failure detector settings, as given to `--set` ("threshold=12").
+        gossip_checks: Run the gossip workload and check the gossip and failure detector invariants.
     """
 
     seed: int
@@ -80,6 +86,9 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     script: tuple[str, ...] = ()
     overrides: tuple[str, ...] = ()
     script_revision: int = SCRIPT_REVISION
+    tuning: tuple[str, ...] = ()
+    gossip_checks: bool = False
+    gossip_rate_revision: int = GOSSIP_RATE_REVISION
 
     @property
     def members(self) -> tuple[NodeId, ...]:
@@ -127,6 +136,11 @@ def check_setup(setup: Setup) -> None:
         raise UsageError(
             f"unsupported script revision {setup.script_revision} (this faultline supports 1 to {SCRIPT_REVISION})"
         )
+    if not 1 <= setup.gossip_rate_revision <= GOSSIP_RATE_REVISION:
+        raise UsageError(
+            f"unsupported gossip rate revision {setup.gossip_rate_revision} "
+            f"(this faultline supports 1 to {GOSSIP_RATE_REVISION})"
+        )
     lower, upper = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
     if not _ELECTION_US_MIN <= lower <= upper:
         raise UsageError(f"invalid election timeout range: {lower} to {upper} µs")
@@ -139,16 +153,25 @@ def check_setup(setup: Setup) -> None:
     check_bug_names(setup.mistakes)
 
 
-def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
-    """Build the node policy, with the Raft paper's timing and the injected bugs.
+def uses_live_gossip_rate(setup: Setup) -> bool:
+    """Return whether the run gossips at a live lab's rate. Other runs use a tenth of it, which saves steps."""
+    if setup.gossip_checks or setup.tuning or any(" suspected " in line for line in setup.script):
+        return True
+    return setup.gossip_rate_revision > 1 and any(map(_GOSSIP_COMMAND.match, setup.script))
 
-    Gossip runs at a tenth of a live lab's rate, unless the script has an expectation about suspected nodes.
-    """
+
+def without_bugs(setup: Setup) -> Setup:
+    """Return the same run with its injected bugs fixed."""
+    return msgspec.structs.replace(setup, mistakes=())
+
+
+def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
+    """Build the node policy, with the Raft paper's timing, the run's gossip rate and the injected bugs."""
     raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
         lower, upper = setup.election_us
         raft = msgspec.structs.replace(raft, heartbeat_us=lower // 3, election_min_us=lower, election_max_us=upper)
-    if any(" suspected " in line for line in setup.script):
+    if uses_live_gossip_rate(setup):
         return with_bugs(Policy(raft=raft), setup.mistakes)
     policy = Policy(
         raft=raft,

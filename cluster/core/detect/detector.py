@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from cluster.core.detect.events import DetectEvent, NodeAssessment, ShadowConvicted, VerdictChanged
+from cluster.core.detect.events import DetectEvent, NodeAssessment, ShadowConvicted, SubjectSnapshot, VerdictChanged
 from cluster.core.detect.phi import DETECTORS, phi_tenths, silence_limits_us
 from cluster.core.detect.window import ArrivalWindow
 from cluster.core.policy import DetectPolicy
@@ -28,11 +28,13 @@ START_TIMEOUTS = 3
 class MonitoredNode:
     """The state of one monitored node. `silence_limits_us[i]` is the silence after which `DETECTORS[i]` convicts it."""
 
-    __slots__ = ("arrival_us", "convicted", "has_heartbeat", "silence_limits_us", "window")
+    __slots__ = ("arrival_us", "convicted", "has_heartbeat", "last_heartbeat_us", "silence_limits_us", "window")
 
     def __init__(self, window: ArrivalWindow, arrival_us: Micros) -> None:
         self.window = window
-        self.arrival_us = arrival_us  # the last heartbeat or, before the first, the end of the grace period
+        # When the silence began: the last heartbeat, shifted by local pauses, or the end of the startup grace period.
+        self.arrival_us = arrival_us
+        self.last_heartbeat_us: Micros = 0  # never shifted
         self.has_heartbeat = False
         self.convicted = [False] * len(DETECTORS)
         self.silence_limits_us: list[Micros] = [0] * len(DETECTORS)
@@ -66,7 +68,7 @@ class FailureDetector:
         if peer.has_heartbeat:
             peer.window.add(silence)
         peer.has_heartbeat = True
-        peer.arrival_us = now
+        peer.arrival_us = peer.last_heartbeat_us = now
         peer.convicted = [False] * len(DETECTORS)
         self._update_silence_limits(peer)
 
@@ -87,6 +89,31 @@ class FailureDetector:
             # A grace period that ends in the future is not extended.
             peer.arrival_us = min(peer.arrival_us + gap_us, max(now, peer.arrival_us))
         self._suspended_until_us = now + self._policy.local_pause_us
+
+    def retune(self, policy: DetectPolicy, now: Micros) -> None:
+        """Replace the policy and recompute the silence limits. The next `check` applies them to the current silences.
+
+        A conviction lasts until the next heartbeat, even if the new policy would not have made it. A change of
+        `first_estimate_us` means that the heartbeat interval changed by the same factor: the arrival windows are
+        scaled by it, so they keep what they have learned about loss and relaying.
+        """
+        assert policy.decider in DETECTORS, f"unknown decider {policy.decider!r}"
+        old_estimate_us = self._policy.first_estimate_us
+        new_estimate_us = policy.first_estimate_us
+        decider = DETECTORS.index(policy.decider)
+        is_window_changed = new_estimate_us != old_estimate_us or policy.window != self._policy.window
+        self._policy = policy
+        self._due_us = NEVER_US
+        for peer in self._subjects.values():
+            # The new decider inherits the verdict. If it had convicted only in shadow, `check` reports that anew.
+            peer.convicted[decider] = peer.convicted[self._decider]
+            if is_window_changed:
+                peer.window = peer.window.rescaled(policy.window, new_estimate_us)
+            if new_estimate_us < old_estimate_us and peer.arrival_us < now and not peer.convicted[decider]:
+                # A silence that was normal at the old interval must not convict at the shorter one.
+                peer.arrival_us = now - (now - peer.arrival_us) * new_estimate_us // old_estimate_us
+            self._update_silence_limits(peer)
+        self._decider = decider
 
     # ---- verdicts ---------------------------------------------------------------------------------------------------
 
@@ -127,6 +154,44 @@ class FailureDetector:
                 NodeAssessment(name, tenths, True, max(1, peer.silence_limits_us[self._decider] - silence, suspended))
             )
         return tuple(assessments)
+
+    # ---- inspection -------------------------------------------------------------------------------------------------
+
+    @property
+    def policy(self) -> DetectPolicy:
+        return self._policy
+
+    def inspect(self, subject: NodeId, now: Micros) -> SubjectSnapshot | None:
+        """Return everything that the verdict on `subject` depends on, or None if the node is not monitored."""
+        peer = self._subjects.get(subject)
+        if peer is None:
+            return None
+        window = peer.window
+        silence_us = now - peer.arrival_us
+        is_convicted = peer.convicted[self._decider]
+        return SubjectSnapshot(
+            subject=subject,
+            decider=self._policy.decider,
+            threshold=self._policy.threshold,
+            acceptable_pause_us=self._policy.acceptable_pause_us,
+            heartbeat_age_us=now - peer.last_heartbeat_us if peer.has_heartbeat else -1,
+            silence_us=max(0, silence_us),
+            samples=len(window),
+            outliers=window.dropped,
+            mean_us=window.mean_us,
+            std_us=window.std_us,
+            effective_std_us=max(window.std_us, self._policy.std_floor_us),
+            phi_tenths=self._phi_tenths(peer, silence_us) if peer.has_heartbeat or is_convicted else -1,
+            silence_limits_us=tuple(peer.silence_limits_us),
+            convicted=tuple(peer.convicted),
+            suspended_us=max(0, self._suspended_until_us - now),
+            grace_us=max(0, -silence_us),
+        )
+
+    def inspect_all(self, now: Micros) -> tuple[SubjectSnapshot, ...]:
+        """Return a snapshot of every monitored node, in the order in which they were added."""
+        snapshots = [self.inspect(name, now) for name in self._subjects]
+        return tuple([snapshot for snapshot in snapshots if snapshot is not None])
 
     # ---- internals --------------------------------------------------------------------------------------------------
 

@@ -39,4 +39,38 @@ class NodeAssessment(msgspec.Struct, frozen=True):
     countdown_us: Micros
 
 
+class SubjectSnapshot(msgspec.Struct, frozen=True, array_like=True):
+    """The detector's state for one monitored node. All times are durations, so they do not depend on the node's clock.
+
+    Attributes:
+        heartbeat_age_us: The time since the last heartbeat arrived, or -1 before the first.
+        silence_us: The silence that counts against the node. Local pauses and the startup grace period do not.
+        samples: The intervals in the arrival window, including its two initial estimates.
+        outliers: The intervals that were too long to enter the window.
+        effective_std_us: The standard deviation that φ uses: `std_us`, or the policy's floor if that is larger.
+        phi_tenths: The decider's φ in tenths (0 to 999), or -1 for an unconvicted node before its first heartbeat.
+        silence_limits_us: The silence at which each algorithm convicts, in the order of `phi.DETECTORS`.
+        convicted: Whether each algorithm has convicted the node, in the same order.
+        suspended_us: How much longer convictions are suspended after a local pause.
+        grace_us: What remains of the startup grace period.
+    """
+
+    subject: NodeId
+    decider: str
+    threshold: float
+    acceptable_pause_us: Micros
+    heartbeat_age_us: Micros
+    silence_us: Micros
+    samples: int
+    outliers: int
+    mean_us: Micros
+    std_us: Micros
+    effective_std_us: Micros
+    phi_tenths: int
+    silence_limits_us: tuple[Micros, ...]
+    convicted: tuple[bool, ...]
+    suspended_us: Micros
+    grace_us: Micros
+
+
 DetectEvent = VerdictChanged | ShadowConvicted

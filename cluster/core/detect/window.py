@@ -36,6 +36,16 @@ class ArrivalWindow:
     def __len__(self) -> int:
         return len(self._intervals)
 
+    def rescaled(self, size: int, first_estimate_us: Micros) -> ArrivalWindow:
+        """Return a window of `size` for another first estimate, with the newest intervals scaled in proportion."""
+        window = ArrivalWindow(size, first_estimate_us)
+        window._intervals.clear()
+        window._sum = window._squares = 0
+        window.dropped = self.dropped
+        for interval_us in self._intervals:
+            window.add(interval_us * window._interval_max_us // self._interval_max_us)
+        return window
+
     def add(self, interval_us: Micros) -> None:
         """Add an interval, evicting the oldest if the window is full. Outliers are only counted, in `dropped`."""
         if not 0 <= interval_us <= self._interval_max_us:

@@ -22,6 +22,7 @@ from cluster.core.gossip.ready import (
     RumourReceived,
     SetKey,
 )
+from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.gossip.state import EndpointState
 from cluster.core.policy import GossipPolicy
 from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Micros, NodeId, Rng
@@ -57,6 +58,9 @@ class Gossip:
     `members` are the initial peers; others are discovered through gossip. `generation` must increase on every restart:
     use a counter or a time in seconds, nothing finer. `seeds` are occasionally contacted in addition to the sampled
     peers, so that disconnected groups of nodes find each other. `dice` is the random number generator.
+
+    `nodes_max` limits the number of known nodes. A SYN has one digest per node, so a limit above `NODES_MAX` needs a
+    transport with larger datagrams: by default, `datagram_bytes_max` grows by one digest per additional node.
     """
 
     def __init__(
@@ -67,11 +71,16 @@ class Gossip:
         policy: GossipPolicy,
         dice: Rng,
         seeds: Iterable[NodeId] = (),
+        *,
+        nodes_max: int = NODES_MAX,
+        datagram_bytes_max: int | None = None,
     ) -> None:
-        digests = NODES_MAX * DIGEST_BYTES_MAX
-        assert policy.mtu_bytes + digests + ENVELOPE_BYTES_MAX <= DATAGRAM_BYTES_MAX, (
+        if datagram_bytes_max is None:
+            datagram_bytes_max = DATAGRAM_BYTES_MAX + max(0, nodes_max - NODES_MAX) * DIGEST_BYTES_MAX
+        assert policy.mtu_bytes + nodes_max * DIGEST_BYTES_MAX + ENVELOPE_BYTES_MAX <= datagram_bytes_max, (
             "deltas and digests share a datagram"
         )
+        self._nodes_max = nodes_max
         self.node = node
         self.rounds = 0
         self.refused = 0  # how often a node or generation was rejected
@@ -83,12 +92,17 @@ class Gossip:
         self._seeds = [seed for seed in dict.fromkeys(seeds) if seed != node]
         self._unreachable: frozenset[NodeId] = frozenset()
         self._removed: dict[NodeId, tuple[int, Micros]] = {}  # removed node -> (generation, end of quarantine)
+        self._peers: set[NodeId] = set()
         self._live: list[NodeId] = []
         self._dead: list[NodeId] = []
         self._classify_peers()
         self._next_us: Micros = 0
 
     # ---- read-only --------------------------------------------------------------------------------------------------
+
+    @property
+    def policy(self) -> GossipPolicy:
+        return self._policy
 
     def deadline(self) -> Micros:
         """Return the time at which the next round is due."""
@@ -115,6 +129,15 @@ class Gossip:
         """Return the keys and values of `node` in write order, without tombstones."""
         endpoint = self._endpoints.get(node)
         return {entry.key: entry.value for entry in endpoint.keys.values() if not entry.deleted} if endpoint else {}
+
+    def inspect(self, node: NodeId) -> EndpointSnapshot | None:
+        """Return a snapshot of the local copy of `node`'s state, or None if the node is unknown."""
+        endpoint = self._endpoints.get(node)
+        return None if endpoint is None else endpoint.snapshot()
+
+    def inspect_all(self) -> tuple[EndpointSnapshot, ...]:
+        """Return a snapshot of every known node's state, starting with this node."""
+        return tuple([endpoint.snapshot() for endpoint in self._endpoints.values()])
 
     def peer_states(self) -> tuple[Delta, ...]:
         """Return the full state of all other nodes, to be saved. Passing it back in an `Ack2` restores it."""
@@ -148,6 +171,15 @@ class Gossip:
         """Replace the policy from the next round on. The MTU must not increase."""
         assert policy.mtu_bytes <= self._policy.mtu_bytes
         self._policy = policy
+
+    def retune_now(self, policy: GossipPolicy, now: Micros) -> None:
+        """Replace the policy like `retune`, and bring the next round forward if the interval became shorter.
+
+        The remaining wait shrinks in proportion, so nodes that are retuned together keep their different phases.
+        """
+        if policy.interval_us < self._policy.interval_us and self._next_us > now:
+            self._next_us = now + (self._next_us - now) * policy.interval_us // self._policy.interval_us
+        self.retune(policy)
 
     def set_unreachable(self, nodes: Iterable[NodeId]) -> None:
         """Set the nodes that the failure detector has convicted, which are contacted less often."""
@@ -201,7 +233,8 @@ class Gossip:
         return targets
 
     def _classify_peers(self) -> None:
-        peers = sorted({*self._members, *self._endpoints} - {self.node})
+        self._peers = {*self._members, *self._endpoints} - {self.node}
+        peers = sorted(self._peers)
         self._live = [peer for peer in peers if peer not in self._unreachable]
         self._dead = [peer for peer in peers if peer in self._unreachable]
 
@@ -241,7 +274,7 @@ class Gossip:
         states = self._endpoints
         requests: list[Digest] = []
         offers: list[tuple[EndpointState, Digest | None]] = []
-        for digest in digests[:NODES_MAX]:
+        for digest in digests[: self._nodes_max]:
             endpoint = states.get(digest.node)
             if endpoint is None or digest.generation > endpoint.generation:
                 if self._accepts(digest.node, digest.generation, now):
@@ -262,7 +295,7 @@ class Gossip:
 
     def _offers_for_digests(self, digests: tuple[Digest, ...]) -> list[tuple[EndpointState, Digest | None]]:
         offers: list[tuple[EndpointState, Digest | None]] = []
-        for digest in digests[:NODES_MAX]:
+        for digest in digests[: self._nodes_max]:
             endpoint = self._endpoints.get(digest.node)
             if endpoint is not None and digest.generation <= endpoint.generation:
                 offers.append((endpoint, digest if digest.generation == endpoint.generation else None))
@@ -306,7 +339,7 @@ class Gossip:
         """Merge received deltas, and record the nodes whose generation or heartbeat advanced."""
         own = self._own_state
         states = self._endpoints
-        for delta in deltas[:NODES_MAX]:
+        for delta in deltas[: self._nodes_max]:
             endpoint = states.get(delta.node)
             if endpoint is own:
                 continue  # only this node modifies its own state
@@ -327,10 +360,9 @@ class Gossip:
                 )
 
     def _start_generation(self, delta: Delta) -> EndpointState:
-        is_new_node = delta.node not in self._endpoints
         endpoint = self._endpoints[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)
         endpoint.gc_version = delta.gc_version
-        if is_new_node:
+        if delta.node not in self._peers:
             self._classify_peers()
         return endpoint
 
@@ -340,7 +372,7 @@ class Gossip:
         base = endpoint.generation if endpoint else self._own_state.generation
         removed = self._removed.get(node)
         quarantined = removed is not None and generation <= removed[0] and now < removed[1]
-        full = endpoint is None and len(self._endpoints) >= NODES_MAX
+        full = endpoint is None and len(self._endpoints) >= self._nodes_max
         valid_name = 0 < len(node.encode()) <= NODE_ID_BYTES_MAX
         accepted = (
             endpoint is not self._own_state
@@ -359,7 +391,7 @@ class Gossip:
         self._members = [member for member in self._members if member != input.node]
         self._seeds = [seed for seed in self._seeds if seed != input.node]
         generation = endpoint.generation if endpoint else 0
-        if len(self._removed) < NODES_MAX:
+        if len(self._removed) < self._nodes_max:
             self._removed[input.node] = (generation, now + self._policy.tombstone_grace_us)
         if endpoint is not None:
             del self._endpoints[input.node]

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from cluster.core.errors import UsageError
 from cluster.core.gossip.messages import Delta, Digest, KeyValue
+from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.types import KEY_BYTES_MAX, Micros, NodeId
 
 # With these limits, one key always fits in a message, and the state of 100 nodes stays within tens of megabytes.
@@ -62,6 +63,18 @@ class EndpointState:
         """Return the whole state as a delta."""
         return Delta(
             self.node, self.generation, self.heartbeat, self.gc_version, tuple(self.keys.values()), 0, self.max_version
+        )
+
+    def snapshot(self) -> EndpointSnapshot:
+        """Return an immutable copy of this state."""
+        return EndpointSnapshot(
+            self.node,
+            self.generation,
+            self.heartbeat,
+            self.max_version,
+            self.gc_version,
+            tuple(self.keys.values()),
+            tuple(self.tombstones.items()),
         )
 
     def advance_heartbeat(self, heartbeat: int) -> None:
