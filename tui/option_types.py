@@ -1,4 +1,4 @@
-"""Click parameter types for durations, ranges and rates, parsed with the same rules as lab commands.
+"""Click parameter types for durations, ranges, rates and `--set`, parsed with the same rules as lab commands.
 
 Invariants:
 - A value that click accepts keeps its meaning. These types only add spellings.
@@ -12,9 +12,12 @@ from collections.abc import Iterable
 from typing import Any
 
 import click
+from click.shell_completion import CompletionItem
 
 from cluster.commands.normalization import match_name
 from cluster.commands.quantities import ambiguous_readings, read_duration, read_number, read_ops_rate, read_range
+from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange, match_field, parse_assignment
+from cluster.core.errors import UsageError
 from cluster.core.types import SECOND, Micros
 from cluster.text.input_limits import NUMBER_DIGITS_MAX
 
@@ -88,6 +91,34 @@ class OperationsPerSecond(DecimalNumber):
 
     def _read(self, text: str) -> float | None:
         return read_ops_rate(text)
+
+
+class TuningAssignment(click.ParamType[TuningChange]):
+    """`FIELD=VALUE` for a tunable field, converted to a canonical `(field, value)` pair."""
+
+    name = "FIELD=VALUE"
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> TuningChange:
+        try:
+            return parse_assignment(str(value))
+        except UsageError as error:
+            self.fail(str(error), param, ctx)
+
+    def shell_complete(self, ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+        name, equals, _ = incomplete.partition("=")
+        field = match_field(name) if equals else None
+        offers = [f"{name}={value}" for value in field.examples] if field else [f"{name}=" for name in TUNABLE_FIELDS]
+        return [CompletionItem(offer) for offer in offers if offer.startswith(incomplete)]
+
+
+# Adds `--set` to a command, which receives `tuning: tuple[TuningChange, ...]`. The last value of a field wins.
+set_option = click.option(
+    "--set",
+    "tuning",
+    multiple=True,
+    type=TuningAssignment(),
+    help=f"Set a gossip or failure detector setting at startup (repeatable). Fields: {', '.join(TUNABLE_FIELDS)}.",
+)
 
 
 def corrected_spelling(text: str, known: Iterable[str]) -> str:

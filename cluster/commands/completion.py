@@ -11,6 +11,7 @@ from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
 from cluster.commands.settings import setting_sections, setting_values
 from cluster.commands.targets import ROLES
+from cluster.commands.tuning import TUNABLE_FIELDS, match_field
 from cluster.commands.verbs import VERBS, verb_at
 from cluster.commands.words import IncompleteCommand
 from cluster.core.errors import UsageError
@@ -38,7 +39,12 @@ def complete(text: str, roster: Roster) -> list[str]:
         return []
     if verb.verb == "get" and len(words) == 1:
         return []  # keys cannot be completed
-    offers = _next_words(verb.words, words, roster) if verb.verb != "set" else _settings_or_values(words)
+    if verb.verb == "set":
+        offers = _settings_or_values(words)
+    elif verb.verb == "tune":
+        offers = _tunable_fields_or_values(words)
+    else:
+        offers = _next_words(verb.words, words, roster)
     if verb.lasts and "for" not in words and stem[-1].isspace():
         offers.append("for")
     lines = [stem + offer for offer in dict.fromkeys(offers) if offer.startswith(prefix) and offer != prefix]
@@ -92,3 +98,9 @@ def _settings_or_values(words: list[str]) -> list[str]:
     if len(words) == 1:
         return sorted(setting_sections())
     return list(setting_values(words[1])) if words[1] in setting_sections() else []
+
+
+def _tunable_fields_or_values(words: list[str]) -> list[str]:
+    """Return the candidates for the next word of `tune`: typical values after a field, otherwise the fields."""
+    field = match_field(words[-1]) if len(words) % 2 == 0 else None  # "timeout" is both a field and a value
+    return list(TUNABLE_FIELDS if field is None else field.examples)

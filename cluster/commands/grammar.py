@@ -72,9 +72,13 @@ def _words(text: str, dialect: Dialect) -> list[Word]:
     """Normalize quotes and typographic characters, and split the line into words."""
     normalized = strip_quotes(normalize_characters(text))
     words = split(normalized)
-    is_set = bool(words) and _verb_name(words[0]) == "set"
+    verb = _verb_name(words[0]) if words else ""
+    is_set = verb == "set"
     if is_set:  # a value may contain `|` or `>`, and `set fencing=on` is accepted too
         words = split(normalized.replace("=", " ", 1), signs=False)
+    elif verb == "tune":  # `tune threshold=12` is accepted too, as for `--set`
+        normalized = normalized.replace("=", " ")
+        words = split(normalized, signs=False)
     # The verb is never merged with the next word, even in `rumor , he said`.
     rest = merge_words(normalized, words[1:], lambda word: bool(dialect.atoms(word)))
     return [*words[:1], *(Word(">", word.column) if word.text == "->" and not is_set else word for word in rest)]

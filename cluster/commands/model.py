@@ -14,7 +14,7 @@ from cluster.commands.verbs.network import Cut, CutShape, Isolate, Slow, Spoil, 
 from cluster.commands.verbs.processes import Crash, Pause, Restart, Resume, Wipe
 from cluster.commands.verbs.repair import Heal, Reset, Undo
 from cluster.commands.verbs.scripting import Every, Expect
-from cluster.commands.verbs.settings import SetToggle
+from cluster.commands.verbs.settings import SetToggle, Tune
 from cluster.core.types import Micros
 
 # Every fault expires. The default is long enough for a demo, and short enough that it is not forgotten.
@@ -45,6 +45,7 @@ Command = (
     | Workload
     | Rumour
     | SetToggle
+    | Tune
     | RunCommand
     | DrillCommand
 )
@@ -101,6 +102,7 @@ __all__ = [
     "Thaw",
     "Throttle",
     "Transfer",
+    "Tune",
     "Type",
     "Undo",
     "Wipe",

@@ -14,6 +14,7 @@ import msgspec
 from cluster import __version__
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import bugs_in, check_bug_names, with_bugs
+from cluster.commands.tuning import Tuning
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
@@ -158,4 +159,5 @@ def build_lab_opened(
         mistakes=bugs_in(policy),
         committed=committed,
         committed_term=committed_term,
+        tuning=Tuning.from_policy(policy),
     )

@@ -72,7 +72,9 @@ def _is_within_bounds(event: e.Event) -> bool:
     """Return whether all strings and tuples are within limits. The view retains events whatever their size."""
     for value in astuple(event):
         kind = type(value)
-        if (kind is str and len(value) > TEXT_CHARS_MAX) or (kind is tuple and len(value) > NODES_MAX):
+        if ((kind is str or kind is bytes) and len(value) > TEXT_CHARS_MAX) or (
+            kind is tuple and len(value) > NODES_MAX
+        ):
             return False
     return True
 
@@ -81,6 +83,8 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
     match event:
         case e.LabOpened():
             return _is_possible_lab(event, known)
+        case e.TuningChanged(tuning=tuning):
+            return tuning.is_plausible
         case e.NodeEnlisted(node=node):
             return is_node_id(node) and len(known) <= NODES_MAX
         case e.PlanChanged(plan=plan, sides=sides):
@@ -102,7 +106,7 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
 def _is_possible_lab(lab: e.LabOpened, known: frozenset[NodeId]) -> bool:
     """Return whether the lab's parameters are valid. Panes scale by them."""
     named = 0 < len(lab.nodes) == len(known) and all(map(is_node_id, lab.nodes)) and known.issuperset(lab.voters)
-    return named and 0 < lab.threshold < math.inf and lab.fanout >= 0
+    return named and 0 < lab.threshold < math.inf and lab.fanout >= 0 and (not lab.tuning or lab.tuning.is_plausible)
 
 
 def _nodes_mentioned(event: e.Event) -> tuple[NodeId, ...]:

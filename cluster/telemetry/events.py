@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.commands.tuning import Tuning
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -93,6 +94,8 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     cpu_us: Micros  # CPU time used by this process so far
     telemetry_lost: int
     skew_us: Micros
+    heartbeats: bytes = b""  # heartbeat arrivals since the previous state, from `heartbeat_reports.encode_report`
+    gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
 
 
 class RoleTaken(msgspec.Struct, frozen=True, array_like=True, tag="role"):
@@ -247,6 +250,16 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
     mistakes: tuple[str, ...]  # injected bugs, as names of policy fields
     committed: int = 0  # the commit index of the previous lab that used this data directory
     committed_term: int = 0
+    tuning: Tuning | None = None  # the starting values; None in a recording from an earlier release
+
+
+class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
+    """The gossip and failure detector settings of all nodes changed. `cause` is "tune", "undo" or "reset"."""
+
+    at_us: Micros
+    tuning: Tuning
+    cause: str
+    by: str  # the client that sent the command
 
 
 class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):
@@ -443,6 +456,7 @@ TruthEvent = (
     | FaultBegan
     | FaultEnded
     | PlanChanged
+    | TuningChanged
     | CommandDone
     | SeatChanged
     | LabKept

@@ -23,7 +23,9 @@ from cluster.telemetry.check_names import display_check
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.durations import format_duration, humanize_durations
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
+from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, resign
+from cluster.telemetry.outages import with_partition, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
@@ -33,6 +35,7 @@ from cluster.telemetry.view import (
     FAULTS_MAX,
     LIGHTS_MAX,
     RUMOURS_MAX,
+    TUNINGS_MAX,
     VERDICTS_MAX,
     VOTES_MAX,
     ClusterView,
@@ -41,6 +44,7 @@ from cluster.telemetry.view import (
     NodeView,
     PastFault,
     Rumour,
+    TuningPeriod,
     display_end_reason,
     without_unknown_nodes,
 )
@@ -99,7 +103,8 @@ def _add_log_line(
 
 def _lab_opened(view: ClusterView, event: e.LabOpened) -> ClusterView:
     nodes = {node: NodeView(node=node) for node in event.nodes}
-    view = ClusterView(lab=event, now_us=event.at_us, nodes=nodes, sides=(event.nodes,))
+    tunings = () if event.tuning is None else (TuningPeriod(event.at_us, event.tuning, "start"),)
+    view = ClusterView(lab=event, now_us=event.at_us, nodes=nodes, sides=(event.nodes,), tunings=tunings)
     detail = f"{len(event.nodes)} nodes, {len(event.voters)} voters, quorum {event.quorum}, profile {event.profile}"
     return _add_log_line(view, event.at_us, "", "LAB", detail)
 
@@ -136,7 +141,7 @@ def _process_changed(view: ClusterView, event: e.ProcessChanged) -> ClusterView:
     }
     if event.epoch != known.epoch:
         changes |= {"state": None, "cpu_percent": 0.0, "frozen_us": 0, "dropped_before": ()}
-    view = _replace_node(view, event.node, **changes)
+    view = with_process_change(_replace_node(view, event.node, **changes), event.at_us, event.node, state)
     if state == "down":  # a paused leader still believes that it leads
         view = resign(
             end_leader_terms(view, event.at_us, lambda leader_term: leader_term.node == event.node),
@@ -167,6 +172,7 @@ def _node_state(view: ClusterView, event: e.NodeState) -> ClusterView:
     if known is None or event.epoch < known.epoch:
         return view
     before = known.state
+    view = with_heartbeat_report(view, event)
     event = without_unknown_nodes(view, event)
     changes: dict[str, Any] = {"state": event}
     if before is not None and before.epoch == event.epoch and event.at_us > before.at_us:
@@ -306,6 +312,25 @@ def _verdict(view: ClusterView, event: e.Verdict) -> ClusterView:
     )
 
 
+def _tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
+    """Start a new tuning period, and update the copies of its values in `view.lab`."""
+    if view.lab is None:
+        return view
+    tuning = event.tuning
+    text = (view.tuning.describe_change(tuning) if view.tuning else "") or tuning.describe()
+    text = text if event.cause == "tune" else f"{event.cause}: {text}"
+    lab = replace(
+        view.lab,
+        detector=tuning.detector,
+        threshold=tuning.threshold,
+        fanout=tuning.fanout,
+        gossip_interval_us=tuning.interval_us,
+    )
+    tunings = (*view.tunings, TuningPeriod(event.at_us, tuning, event.cause))[-TUNINGS_MAX:]
+    view = replace(view, lab=lab, tunings=tunings)
+    return _add_log_line(view, event.at_us, "", "TUNE", f"{text} by {event.by}", public_text=text)
+
+
 def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:
     same = [r for r in view.rumours if (r.key, r.origin, r.version) == (event.key, event.origin, event.version)]
     if same:
@@ -372,7 +397,7 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
 
 def _plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
-    return apply_sides(replace(view, plan=event.plan), event.sides)
+    return with_partition(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
 
 
 def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
@@ -445,6 +470,7 @@ RULES: dict[type, Callable[[ClusterView, Any], ClusterView]] = {
     e.FaultHeard: _evidence_only,
     e.Shadow: _evidence_only,
     e.Verdict: _verdict,
+    e.TuningChanged: _tuning_changed,
     e.RumourLearned: _rumour_learned,
     e.ClockGap: _clock_gap,
     e.TelemetryLost: _telemetry_lost,

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
 from cluster.telemetry import events as e
+from cluster.telemetry.outages import with_process_change
 from cluster.telemetry.view import SPEEDS_MAX, ClusterView, NodeView, Speed
 
 
@@ -36,6 +37,7 @@ def apply_pause_change(view: ClusterView, targets: tuple[NodeId, ...], at_us: Mi
             process = "up" if known.state is not None else "starting"
         if process != known.process:
             nodes[node] = replace(known, process=process, since_us=at_us)
+            view = with_process_change(view, at_us, node, process)
     return replace(view, nodes=nodes)
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 import msgspec
 from msgspec.structs import replace
 
+from cluster.commands.tuning import Tuning
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
 from cluster.telemetry.events import (
@@ -33,7 +34,7 @@ LOG_LINES_MAX = 1_000
 LINE_CHARS_MAX = 600
 # Kinds of lines that explain later ones. They are evicted last, while they fill at most half of the log, so that fifty
 # nodes suspecting each other cannot evict the partition that caused it.
-LANDMARKS = frozenset({"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST"})
+LANDMARKS = frozenset({"LAB", "FAULT", "HEAL", "STANDS", "LEADER", "LIGHT", "REFUSED", "MISSED", "LOST", "TUNE"})
 SERIES_MAX = 240  # samples of half a second
 SAMPLE_US: Micros = 500_000
 LEADER_TERMS_MAX = 64
@@ -46,6 +47,9 @@ FAULTS_MAX = 300
 LIGHTS_MAX = 100  # check statuses
 SEATS_MAX = 100  # attached clients
 SPEEDS_MAX = 64
+TUNINGS_MAX = 64
+PROCESS_CHANGES_MAX = 600
+PARTITIONS_MAX = 64
 
 
 class NodeView(msgspec.Struct, frozen=True):
@@ -199,6 +203,44 @@ class Speed(msgspec.Struct, frozen=True, array_like=True):
     pace: float
 
 
+class TuningPeriod(msgspec.Struct, frozen=True, array_like=True):
+    """The settings in force from `since_us` until the next period. `cause` is "start" or as in `TuningChanged`."""
+
+    since_us: Micros
+    tuning: Tuning
+    cause: str
+
+
+class HeartbeatReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """The `NodeState.heartbeats` of one report, with the report's lab time. `heartbeat_reports` decodes it."""
+
+    lab_us: Micros
+    epoch: int
+    body: bytes
+
+
+class ProcessChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """A node's process entered `state`, which is as in `NodeView.process`."""
+
+    at_us: Micros
+    node: NodeId
+    state: str
+
+
+class Partition(msgspec.Struct, frozen=True, array_like=True):
+    """The connectivity from `since_us` until the next entry. A healthy network has one side.
+
+    Attributes:
+        cannot_send: The nodes whose outgoing links are all blocked.
+        cannot_receive: The nodes whose incoming links are all blocked.
+    """
+
+    since_us: Micros
+    sides: tuple[tuple[NodeId, ...], ...]
+    cannot_send: tuple[NodeId, ...]
+    cannot_receive: tuple[NodeId, ...]
+
+
 class CommitProgress(msgspec.Struct, frozen=True, array_like=True):
     """Commit progress of the leader of `term`. Pending writes have made none since `since_us` (0: none pending)."""
 
@@ -255,6 +297,20 @@ class ClusterView(msgspec.Struct, frozen=True):
     kept: bool = False  # the lab keeps running after they detach
     faults_total: int = 0  # including those that `past_faults` no longer holds
     leader_terms_total: int = 0  # including those that `reigns` no longer holds
+    tunings: tuple[TuningPeriod, ...] = ()  # oldest first
+    heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
+    process_changes: tuple[ProcessChange, ...] = ()  # oldest first
+    partitions: tuple[Partition, ...] = ()  # oldest first
+
+    @property
+    def tuning(self) -> Tuning | None:
+        """The gossip and failure detector settings in force, or None if the lab has not reported them."""
+        return self.tunings[-1].tuning if self.tunings else None
+
+    def tuning_at(self, at_us: Micros) -> Tuning | None:
+        """Return the settings that were in force at a machine time, or the oldest known ones for an earlier time."""
+        started = [period for period in self.tunings if period.since_us <= at_us] or self.tunings[:1]
+        return started[-1].tuning if started else None
 
     @property
     def latest_event_us(self) -> Micros:

@@ -1,10 +1,16 @@
-"""The `set` command, which changes a protocol setting in a lab or an incident's setting in a run."""
+"""The commands that change settings.
+
+`set` changes any protocol setting for a lab's nodes when they next start, or an incident's setting in a run. `tune`
+changes gossip and failure detector settings on running nodes.
+"""
 
 from __future__ import annotations
 
 from cluster.commands.command import BaseCommand
 from cluster.commands.line_reader import Line
+from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange, find_field, parse_change
 from cluster.commands.verb import Verb
+from cluster.core.errors import UsageError
 
 
 class SetToggle(BaseCommand, frozen=True):
@@ -15,6 +21,29 @@ class SetToggle(BaseCommand, frozen=True):
 
     def canonical(self) -> str:
         return f"set {self.toggle} {self.value}"
+
+
+class Tune(BaseCommand, frozen=True):
+    """Changes gossip and failure detector settings on all nodes at once. Without changes, it shows the settings."""
+
+    changes: tuple[TuningChange, ...] = ()
+
+    def canonical(self) -> str:
+        return " ".join(("tune", *(word for change in self.changes for word in change)))
+
+
+def _tune(line: Line) -> Tune:
+    changes: dict[str, str] = {}
+    while line.words:
+        name = line.words.pop(0).text
+        if line.words and (name.lower(), line.words[0].key) in (("acceptable", "pause"), ("fan", "out")):
+            name += f"-{line.words.pop(0).text}"
+        field = find_field(name)
+        if field.name in changes:
+            raise UsageError(f"{field.name} is given twice: give each field one value")
+        value = line.take(f"a value for {field.name}: {field.valid_values}")
+        changes[field.name] = parse_change(field.name, value.text)[1]
+    return Tune(tuple(changes.items()))
 
 
 def _set(line: Line) -> SetToggle:
@@ -33,5 +62,15 @@ VERBS = (
         help="Change a protocol setting. Each node applies it when it next starts.",
         example="set pre_vote off",
         undo="restore the old value and restart",
+    ),
+    Verb(
+        verb="tune",
+        read=_tune,
+        usage="tune [FIELD VALUE …]",
+        group="protocol",
+        danger="reversible",
+        help=f"Set on all running nodes: {', '.join(TUNABLE_FIELDS)}.",
+        example="tune threshold 12",
+        undo="restore the previous values",
     ),
 )

@@ -1,0 +1,153 @@
+"""Heartbeat arrivals and failure detector statistics for every pair of nodes, from which φ can be plotted over time.
+
+Each periodic `NodeState` carries one packed report about all of the node's peers. The view keeps the reports of the
+last `HISTORY_US` without decoding them, and `peer_samples` decodes only the pair that is asked for. Any pair can
+therefore be selected afterwards, in a live lab or a replay.
+
+Invariants:
+- A report has at most `ARRIVALS_MAX` arrivals per peer, with a resolution of one millisecond.
+- The reports in a view take at most `HISTORY_BYTES_MAX`. Above about 50 nodes, that shortens the history.
+- A report that cannot be decoded is skipped.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.commands.tuning import Tuning
+from cluster.core.detect.phi import phi_tenths, silence_limits_us
+from cluster.core.errors import UNDECODABLE
+from cluster.core.types import MS, SECOND, Micros, NodeId
+from cluster.telemetry.events import NodeState
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.view import ClusterView, HeartbeatReport
+
+HISTORY_US: Final[Micros] = 30 * SECOND
+HISTORY_BYTES_MAX: Final = 2_400_000
+# Nodes report by the machine's clock, so slow motion produces more reports per second of lab time.
+REPORTS_MAX: Final = 1_200
+ARRIVALS_MAX: Final = 8
+NO_HEARTBEAT: Final = -1
+
+
+class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """What a report says about one peer. Times are in milliseconds on the observer's clock.
+
+    Attributes:
+        silence_ms: As in `PeerSample`.
+        arrival_ages_ms: How long before the report each heartbeat arrived, oldest first.
+    """
+
+    alive: bool
+    silence_ms: int
+    mean_ms: int
+    std_ms: int
+    arrival_ages_ms: list[int]
+
+
+class PeerSample(msgspec.Struct, frozen=True):
+    """The state of an observer's failure detector for one peer, at the time of one report.
+
+    Attributes:
+        lab_us: The lab time of the report.
+        epoch: Identifies the observer's process. A restart empties its windows.
+        silence_us: The time since the last heartbeat, less the observer's own pauses; `NO_HEARTBEAT` before the first.
+        std_us: The window's standard deviation, before `tuning.std_floor_us` is applied.
+        alive: False if the observer suspects the peer.
+        arrivals_us: The lab times of the heartbeats that arrived since the observer's previous report.
+        tuning: The observer's own settings. They can differ from the lab's after a `set`.
+    """
+
+    lab_us: Micros
+    epoch: int
+    silence_us: Micros
+    mean_us: Micros
+    std_us: Micros
+    alive: bool
+    arrivals_us: tuple[Micros, ...]
+    tuning: Tuning
+
+    @property
+    def phi_tenths(self) -> int:
+        """The deciding detector's φ in tenths at the time of the report, or -1 before the first heartbeat."""
+        return -1 if self.silence_us == NO_HEARTBEAT else self.phi_tenths_after(self.silence_us)
+
+    def phi_tenths_after(self, silence_us: Micros, detector: str = "") -> int:
+        """Return the φ in tenths of a detector, by default the deciding one, after this much silence."""
+        tuning = self.tuning
+        return phi_tenths(
+            detector or tuning.detector,
+            tuning.threshold,
+            silence_us,
+            self.mean_us,
+            max(self.std_us, tuning.std_floor_us),
+            tuning.acceptable_pause_us,
+            tuning.timeout_us,
+        )
+
+    @property
+    def silence_limits_us(self) -> list[Micros]:
+        """The silence after which each detector convicts the peer, in the order of `phi.DETECTORS`."""
+        tuning = self.tuning
+        std_us = max(self.std_us, tuning.std_floor_us)
+        return silence_limits_us(tuning.threshold, self.mean_us, std_us, tuning.acceptable_pause_us, tuning.timeout_us)
+
+
+_encoder: Final = msgspec.msgpack.Encoder()
+_report_decoder: Final = msgspec.msgpack.Decoder(tuple[Tuning, dict[int, msgspec.Raw]])
+_peer_decoder: Final = msgspec.msgpack.Decoder(PeerReport)
+
+
+def encode_report(tuning: Tuning, peers: Mapping[NodeId, PeerReport]) -> bytes:
+    """Encode the value of `NodeState.heartbeats`. Peers are stored by number: 3 for n3."""
+    return _encoder.encode((tuning, {int(peer[1:]): report for peer, report in peers.items()}))
+
+
+def with_heartbeat_report(view: ClusterView, state: NodeState) -> ClusterView:
+    """Append a node's report to the view's history, and evict the node's reports that exceed a limit."""
+    if not state.heartbeats:
+        return view
+    report = HeartbeatReport(lab_us(view, state.at_us), state.epoch, state.heartbeats)
+    reports = (*view.heartbeat_reports.get(state.node, ()), report)
+    # A node's reports are all about the same size, so the newest one stands for the rest.
+    count_max = max(1, min(REPORTS_MAX, HISTORY_BYTES_MAX // (len(view.nodes) * len(report.body))))
+    first = max(0, len(reports) - count_max)
+    while reports[first].lab_us < report.lab_us - HISTORY_US:
+        first += 1
+    return replace(view, heartbeat_reports={**view.heartbeat_reports, state.node: reports[first:]})
+
+
+def peer_samples(view: ClusterView, observer: NodeId, peer: NodeId) -> list[PeerSample]:
+    """Return the observer's recent samples for a peer, oldest first. A recording of an earlier release has none."""
+    if not peer[1:].isdecimal():
+        return []
+    number = int(peer[1:])
+    samples = (_decode_sample(report, number) for report in view.heartbeat_reports.get(observer, ()))
+    return [sample for sample in samples if sample is not None]
+
+
+@lru_cache(maxsize=2 * REPORTS_MAX)  # a chart asks for the same reports in every frame
+def _decode_sample(report: HeartbeatReport, peer_number: int) -> PeerSample | None:
+    """Decode one peer's part of a report. Return None if the report lacks the peer or is damaged."""
+    try:
+        tuning, peers = _report_decoder.decode(report.body)
+        if peer_number not in peers or not tuning.is_plausible:
+            return None
+        peer = _peer_decoder.decode(peers[peer_number])
+    except UNDECODABLE:
+        return None
+    return PeerSample(
+        lab_us=report.lab_us,
+        epoch=report.epoch,
+        silence_us=NO_HEARTBEAT if peer.silence_ms < 0 else peer.silence_ms * MS,
+        mean_us=peer.mean_ms * MS,
+        std_us=peer.std_ms * MS,
+        alive=peer.alive,
+        arrivals_us=tuple(report.lab_us - age_ms * MS for age_ms in peer.arrival_ages_ms),
+        tuning=tuning,
+    )
