@@ -50,8 +50,10 @@ class RaftPolicy(msgspec.Struct, frozen=True, kw_only=True):
     overlapping_changes: bool = False  # concurrent single-step changes allow disjoint majorities and two leaders
 
 
-class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True):
-    """Gossip interval, fanout, message size and protocol variants."""
+# This policy and the next are part of the simulator's trace hash, in `Retune`. With `omit_defaults`, a new field
+# does not change the hash of stored repros.
+class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Gossip interval, fanout, message size, protocol variants and injected bugs."""
 
     interval_us: Micros = 100 * MS
     fanout: int = 3
@@ -65,9 +67,16 @@ class GossipPolicy(msgspec.Struct, frozen=True, kw_only=True):
     # Injected bug: send the state of this many random nodes instead of the state that the receiver lacks. The larger
     # the cluster, the more of each message is redundant. 0 disables the bug.
     random_entries: int = 0
+    # Set or delete one of the node's workload keys every this many rounds. 0 disables the workload.
+    key_workload_rounds: int = 0
+
+    # Injected bugs, each with its consequence. All are False in a correct cluster.
+    reuse_generation: bool = False  # peers ignore a restarted node, because its heartbeat and versions start again
+    purge_tombstones_early: bool = False  # a peer that missed a deletion keeps the key forever
+    count_stale_heartbeats: bool = False  # a crashed node is never suspected, because its peers keep mentioning it
 
 
-class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True):
+class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Failure detector settings (Hayashibara 2004). The defaults are Akka's, scaled to our heartbeat interval.
 
     `decider` names the algorithm that convicts nodes. The other algorithms run only for comparison.
@@ -82,6 +91,8 @@ class DetectPolicy(msgspec.Struct, frozen=True, kw_only=True):
     timeout_us: Micros = 1_000 * MS
     # Convictions are suspended for this long after the node itself was paused (Cassandra's local pause).
     local_pause_us: Micros = 500 * MS
+    # Injected bug: count the node's own pause as silence of its peers, so it convicts them when it resumes.
+    ignore_local_pause: bool = False
 
 
 class RingstorePolicy(msgspec.Struct, frozen=True, kw_only=True):

@@ -37,6 +37,7 @@ from cluster.core.errors import TemporarilyUnavailable
 from cluster.core.gossip.machine import RUMOUR, Gossip
 from cluster.core.gossip.ready import GossipReady, GossipReceived, SetKey
 from cluster.core.gossip.ready import Tick as GossipTick
+from cluster.core.gossip.status import GossipStatus
 from cluster.core.kv.lease_clock import LeaseClock
 from cluster.core.kv.ops import (
     LEASE,
@@ -177,6 +178,10 @@ class Replica:
         claims = ((self.gossip.keys_of(member).get(LEADER_KEY, ""), member) for member in self.members)
         terms = [(int(term), member) for term, member in claims if term.isdecimal()]
         return max(terms)[1] if terms else None
+
+    def gossip_status(self) -> GossipStatus:
+        """Return the periodic report for the gossip and failure detector monitors."""
+        return self.gossip.status(self.detector.policy)
 
     # ---- inputs ----------------------------------------------------------------------------------------------
 

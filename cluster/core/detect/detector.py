@@ -84,6 +84,8 @@ class FailureDetector:
     def record_local_pause(self, gap_us: Micros, now: Micros) -> None:
         """Discount a local pause of `gap_us` that ended at `now`, and suspend convictions for `local_pause_us`."""
         self._start_monitoring_once(now)
+        if self._policy.ignore_local_pause:
+            return
         # Arrivals only move later, so the earliest conviction (`_due_us`) stays a lower bound.
         for peer in self._subjects.values():
             # A grace period that ends in the future is not extended.

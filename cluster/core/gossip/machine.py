@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from math import ceil, log
 
+from cluster.core.gossip.key_workload import WORKLOAD_PREFIX, next_key_change
 from cluster.core.gossip.messages import Ack, Ack2, Delta, Digest, GossipMessage, KeyValue, Push, Syn
 from cluster.core.gossip.ready import (
     DeleteKey,
@@ -24,7 +25,8 @@ from cluster.core.gossip.ready import (
 )
 from cluster.core.gossip.snapshot import EndpointSnapshot
 from cluster.core.gossip.state import EndpointState
-from cluster.core.policy import GossipPolicy
+from cluster.core.gossip.status import DetectorSettings, GossipStatus, WorkloadKeys
+from cluster.core.policy import DetectPolicy, GossipPolicy
 from cluster.core.types import DATAGRAM_BYTES_MAX, NODES_MAX, Micros, NodeId, Rng
 
 NODE_ID_BYTES_MAX = 16
@@ -86,7 +88,7 @@ class Gossip:
         self.refused = 0  # how often a node or generation was rejected
         self._policy = policy
         self._rng = dice
-        self._own_state = EndpointState(node, generation)
+        self._own_state = EndpointState(node, 1 if policy.reuse_generation else generation)
         self._endpoints: dict[NodeId, EndpointState] = {node: self._own_state}
         self._members = [member for member in dict.fromkeys(members) if member != node]
         self._seeds = [seed for seed in dict.fromkeys(seeds) if seed != node]
@@ -129,6 +131,21 @@ class Gossip:
         """Return the keys and values of `node` in write order, without tombstones."""
         endpoint = self._endpoints.get(node)
         return {entry.key: entry.value for entry in endpoint.keys.values() if not entry.deleted} if endpoint else {}
+
+    def digests(self) -> tuple[Digest, ...]:
+        """Return the digest of every known node. A digest is the same object for as long as its state is unchanged."""
+        return tuple([endpoint.digest() for endpoint in self._endpoints.values()])
+
+    def status(self, detect: DetectPolicy) -> GossipStatus:
+        """Return the periodic report for the invariant monitors. `detect` is the node's failure detector policy."""
+        workload_keys: list[WorkloadKeys] = []
+        for endpoint in self._endpoints.values():
+            keys = [key for key in endpoint.keys if key.startswith(WORKLOAD_PREFIX) and key not in endpoint.tombstones]
+            if keys or endpoint.gc_version:
+                workload_keys.append(WorkloadKeys(endpoint.node, endpoint.gc_version, tuple(keys)))
+        own = self._own_state
+        settings = DetectorSettings.from_policies(self._policy, detect)
+        return GossipStatus(own.generation, own.heartbeat, own.max_version, settings, tuple(workload_keys))
 
     def inspect(self, node: NodeId) -> EndpointSnapshot | None:
         """Return a snapshot of the local copy of `node`'s state, or None if the node is unknown."""
@@ -204,8 +221,16 @@ class Gossip:
         if self._policy.heartbeats:
             self._own_state.advance_heartbeat(self._own_state.heartbeat + 1)
         for endpoint in self._endpoints.values():
-            if endpoint.tombstones:
+            if not endpoint.tombstones:
+                continue
+            if self._policy.purge_tombstones_early:
+                endpoint.discard_tombstones()
+            else:
                 endpoint.purge_tombstones(now)
+        if self._policy.key_workload_rounds and self.rounds % self._policy.key_workload_rounds == 0:
+            change = next_key_change(self._own_state.keys, self._own_state.max_version)
+            if change is not None:
+                self.step(change, now)
         if self._removed:
             self._removed = {node: entry for node, entry in self._removed.items() if entry[1] > now}
         ready.sends.extend(self._build_round_messages(self._pick_targets()))
@@ -214,7 +239,7 @@ class Gossip:
         """Build each target's opening message: a shared SYN, or a separately sampled `Push` as in Redis Cluster."""
         if 0 < self._policy.random_entries < len(self._endpoints):
             return [(target, self._push_message(pull=self._policy.pull)) for target in targets]
-        message = self._push_message(pull=self._policy.pull) if self._policy.random_entries else Syn(self._digests())
+        message = self._push_message(pull=self._policy.pull) if self._policy.random_entries else Syn(self.digests())
         return [(target, message) for target in targets]
 
     def _pick_targets(self) -> list[NodeId]:
@@ -243,13 +268,12 @@ class Gossip:
         sampled = self._rng.sample(list(self._endpoints), min(self._policy.random_entries, len(self._endpoints)))
         return Push(self._pack_deltas([(self._endpoints[node], None) for node in sampled]), pull)
 
-    def _digests(self) -> tuple[Digest, ...]:
-        return tuple([endpoint.digest() for endpoint in self._endpoints.values()])
-
     # ---- the exchange -----------------------------------------------------------------------------------------------
 
     def _on_message(self, sender: NodeId, message: GossipMessage, now: Micros, ready: GossipReady) -> None:
         if isinstance(message, Syn):
+            if self._policy.count_stale_heartbeats:
+                ready.evidence += self._nodes_with_unchanged_heartbeat(message.digests)
             requests, offers = self._compare_digests(message.digests, now)
             deltas = self._pack_deltas(offers) if self._policy.pull else ()
             if requests or deltas:
@@ -263,6 +287,16 @@ class Gossip:
             self._merge(sender, message.deltas, now, ready)
             if isinstance(message, Push) and message.pull:
                 ready.sends.append((sender, self._push_message(pull=False)))
+
+    def _nodes_with_unchanged_heartbeat(self, digests: tuple[Digest, ...]) -> list[NodeId]:
+        """Return the peers whose digest repeats the known heartbeat (the injected bug `count_stale_heartbeats`)."""
+        return [
+            digest.node
+            for digest in digests[: self._nodes_max]
+            if digest.node != self.node
+            and (digest.generation, digest.heartbeat)
+            == (self.generation_of(digest.node), self.heartbeat_of(digest.node))
+        ]
 
     def _compare_digests(
         self, digests: tuple[Digest, ...], now: Micros

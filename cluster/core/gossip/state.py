@@ -112,6 +112,12 @@ class EndpointState:
             self.gc_version = max(self.gc_version, self.keys.pop(key).version)
             self._digest = self._heartbeat_delta = None
 
+    def discard_tombstones(self) -> None:
+        """Drop all tombstones without advancing `gc_version` (the injected bug `purge_tombstones_early`)."""
+        for key in self.tombstones:
+            del self.keys[key]
+        self.tombstones.clear()
+
     # ---- exchange ---------------------------------------------------------------------------------------------------
 
     def newer_than(self, version: int) -> list[KeyValue]:

@@ -1,0 +1,24 @@
+"""A workload of gossip keys, which exercises versions, tombstones and purging for the checkers.
+
+Invariant: each key is set once and deleted once. A node that holds a key after its deletion therefore holds stale data.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cluster.core.gossip.messages import KeyValue
+from cluster.core.gossip.ready import DeleteKey, SetKey
+
+WORKLOAD_PREFIX = "workload/"
+_LIVE_KEYS_MAX = 4
+# The workload waits at this many keys and tombstones. Peers purge later, and must stay below their key limit.
+_STORED_KEYS_MAX = 64
+
+
+def next_key_change(keys: Mapping[str, KeyValue], version: int) -> SetKey | DeleteKey | None:
+    """Return the next change to a node's own `keys`, whose highest version is `version`, or None to wait."""
+    live = [key for key, entry in keys.items() if not entry.deleted and key.startswith(WORKLOAD_PREFIX)]
+    if len(live) >= _LIVE_KEYS_MAX:
+        return DeleteKey(live[0])
+    return SetKey(f"{WORKLOAD_PREFIX}{version + 1}", "x") if len(keys) < _STORED_KEYS_MAX else None
