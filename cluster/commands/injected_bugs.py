@@ -14,10 +14,12 @@ class InjectedBug(msgspec.Struct, frozen=True):
     Attributes:
         does: What the bug makes a node or client do.
         shown_by: Commands that make a checker fail in a live lab. Empty if only the simulator finds the bug quickly.
+        needs: Other settings, with their values, without which the bug has no effect.
     """
 
     does: str
     shown_by: tuple[str, ...] = ()
+    needs: tuple[tuple[str, str], ...] = ()
 
 
 _CUT_OFF_LEADER = ("partition leader,followers.1 | rest for 3s",)

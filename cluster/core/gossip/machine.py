@@ -294,8 +294,8 @@ class Gossip:
             digest.node
             for digest in digests[: self._nodes_max]
             if digest.node != self.node
-            and (digest.generation, digest.heartbeat)
-            == (self.generation_of(digest.node), self.heartbeat_of(digest.node))
+            and digest.generation == self.generation_of(digest.node)
+            and digest.heartbeat == self.heartbeat_of(digest.node)
         ]
 
     def _compare_digests(
