@@ -96,6 +96,7 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
         kind: "choice", "number", "integer" or "duration" (in microseconds).
         minimum: The inclusive lower limit of a numeric field. `maximum` is the upper limit.
         examples: Typical values in ascending order, for completion. For a choice, all valid values.
+        used_by: The detectors whose verdicts depend on the field.
     """
 
     name: str
@@ -106,6 +107,7 @@ class TunableField(msgspec.Struct, frozen=True, kw_only=True):
     examples: tuple[str, ...]
     minimum: float = 0
     maximum: float = 0
+    used_by: tuple[str, ...] = DETECTOR_NAMES
 
     def parse(self, text: str) -> TuningValue:
         """Parse a value. Raise `UsageError`, with the valid values, if it is invalid."""
@@ -161,6 +163,7 @@ _FIELDS = (
         examples=("1", "2", "4", "8", "12", "16"),
         minimum=0.1,
         maximum=1_000,
+        used_by=("akka", "normal", "cassandra"),
     ),
     TunableField(
         name="acceptable-pause",
@@ -170,6 +173,7 @@ _FIELDS = (
         help="The extra silence that the akka and normal detectors tolerate.",
         examples=("0ms", "150ms", "500ms", "1s", "3s"),
         maximum=600 * SECOND,
+        used_by=("akka", "normal"),
     ),
     TunableField(
         name="timeout",
@@ -180,6 +184,7 @@ _FIELDS = (
         examples=("500ms", "1s", "2s", "5s"),
         minimum=10 * MS,
         maximum=600 * SECOND,
+        used_by=("timeout",),
     ),
     TunableField(
         name="fanout",
@@ -203,6 +208,9 @@ _FIELDS = (
     ),
 )
 TUNABLE_FIELDS: dict[str, TunableField] = {field.name: field for field in _FIELDS}
+# The detector settings that follow the interval, and all fields of `GossipPolicy` and `DetectPolicy` that can be tuned.
+_DERIVED_SETTINGS = ("first_estimate_us", "std_floor_us")
+TUNABLE_SETTINGS = (*(field.setting for field in _FIELDS), *_DERIVED_SETTINGS)
 # Every accepted spelling of a field. `match_name` also ignores case and the choice of "-" or "_".
 _SPELLINGS: dict[str, TunableField] = {
     **{field.setting: field for field in _FIELDS},
@@ -274,6 +282,12 @@ def _with_interval(policy: Policy, interval_us: Micros) -> Policy:
         gossip=replace(policy.gossip, interval_us=interval_us),
         detect=replace(policy.detect, first_estimate_us=interval_us, std_floor_us=std_floor_us),
     )
+
+
+def settings_changed_by(changes: Iterable[TuningChange]) -> tuple[str, ...]:
+    """Return the fields of `GossipPolicy` and `DetectPolicy` that `with_tuning` sets for these changes."""
+    settings = [find_field(name).setting for name, _ in changes]
+    return (*settings, *_DERIVED_SETTINGS) if "interval_us" in settings else tuple(settings)
 
 
 def check_interval_fits_timeout(before: Tuning, after: Tuning) -> None:

@@ -35,11 +35,12 @@ from cluster.telemetry.control import (
     SetPlan,
     SetPolicy,
     SetTracing,
+    SetTuning,
     TraceBatch,
 )
 from cluster.telemetry.events import NodeEvent, NodeState, TelemetryLost
 
-MessageToNode = SetPlan | SetPolicy | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
+MessageToNode = SetPlan | SetPolicy | SetTuning | SetTracing | SetBreakpoints | ResumeNodes | NodeOrder | MembersChanged
 URGENT_MAX: Final = 4_096
 BATCH_MAX: Final = 256
 # The longest time that checker evidence is buffered.

@@ -18,6 +18,7 @@ from typing import Any
 from cluster.causes.patterns import Pattern
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
+from cluster.commands.tuning import Tuning
 from cluster.core.clock import NodeClock, PauseDetector
 from cluster.core.effects import (
     Effect,
@@ -26,12 +27,13 @@ from cluster.core.effects import (
     Order,
     ReplicaInput,
     Report,
+    Retune,
     SendGossip,
     SendPeer,
     SendReply,
 )
 from cluster.core.errors import TemporarilyUnavailable, UsageError
-from cluster.core.policy import RaftPolicy
+from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
 from cluster.core.types import MS, Micros, Role
@@ -40,6 +42,7 @@ from cluster.node.breakpoints import BreakpointHit, BreakpointInbox
 from cluster.node.client_port import ClientPort
 from cluster.node.control import ControlLink
 from cluster.node.fault_shim import FaultShim
+from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.node.inbox import Inbox, NumberedOrder
 from cluster.node.recorder import ReportingTransport, ReportSink, StepRecorder
 from cluster.node.round_trips import RttEstimator
@@ -73,6 +76,7 @@ class Driver:
         warnings: WarningLog,
         control: ControlLink,
         on_internal_error: Callable[[BaseException], None],
+        heartbeat_log: HeartbeatLog | None = None,
     ) -> None:
         self._lab_clock = lab_clock
         self._machine_time_us = true_us()  # the latest reading of the machine clock
@@ -85,6 +89,7 @@ class Driver:
         self._warnings = warnings
         self._control = control
         self._on_internal_error = on_internal_error
+        self._heartbeat_log = heartbeat_log
         self._clock = NodeClock(now_us)
         self._pause_detector = PauseDetector(freeze_gap_us, now_us)
         self._round_trips = RttEstimator()
@@ -146,6 +151,12 @@ class Driver:
         self._replica.retune(policy)
         self.wake()
 
+    def tune(self, policy: Policy) -> None:
+        """Replace the gossip and failure detector policies in the next step, which first checks for a process pause."""
+        self.inbox.add_retune(Retune(policy.gossip, policy.detect))
+        if self._heartbeat_log is not None:
+            self._heartbeat_log.tuning = Tuning.from_policy(policy)
+
     def record(self, sink: ReportSink | None, first_step_kind: str = RECORD) -> None:
         """Start passing step reports to `sink`, or stop if it is None. Call this between steps.
 
@@ -190,6 +201,7 @@ class Driver:
         """Build the periodic state report."""
         at_us = true_us()
         now_us = self._lab_clock.now(at_us)
+        now = self._clock.now(now_us)
         rtt = self._round_trips.smoothed
         metrics = ProcessMetrics(
             epoch=self._epoch,
@@ -202,8 +214,16 @@ class Driver:
             cpu_us=time.process_time_ns() // 1_000,
             telemetry_lost=self._control.telemetry_lost,
             skew_us=self._clock.offset_us(now_us),
+            heartbeats=self._take_heartbeat_report(now, now_us),
+            gossip_bytes_sent=self._transport.gossip_bytes_sent,
         )
-        return build_node_state(self._replica, metrics, self._clock.now(now_us), at_us)
+        return build_node_state(self._replica, metrics, now, at_us)
+
+    def _take_heartbeat_report(self, now: Micros, now_us: Micros) -> bytes:
+        """Return the heartbeat report, or b"" while the detector still counts this node's own pause as silence."""
+        if self._heartbeat_log is None or self._pause_detector.gap_us(now_us):
+            return b""
+        return self._heartbeat_log.take_report(self._replica.detector, now)
 
     # ---- steps
 
@@ -274,6 +294,8 @@ class Driver:
             self._execute_order(input.order, input.request, now, now_us)  # type: ignore[union-attr]
             return
         self._perform(self._replica.handle(input, now), now_us)  # type: ignore[arg-type]
+        if kind is FromGossip and self._heartbeat_log is not None:
+            self._heartbeat_log.record(self._replica.advanced_heartbeats, now)
 
     def _execute_order(self, order: Order, request: int, now: Micros, now_us: Micros) -> None:
         """Run an operator command and send its result. If no result was requested, log a rejection as a warning."""

@@ -14,7 +14,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput
+from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.kv.ops import Acknowledge, Unwatch
 from cluster.core.raft.messages import RaftMessage
@@ -46,7 +46,7 @@ class Inbox:
         self._wake = wake
         self._messages: list[FromPeer | FromGossip] = []
         self._clients: list[FromClient] = []
-        self._orders: list[Order | Met | NumberedOrder] = []
+        self._orders: list[Order | Met | Retune | NumberedOrder] = []
         self._durable_token = 0
 
     def __len__(self) -> int:
@@ -96,6 +96,12 @@ class Inbox:
         self._orders.append(Met(nodes))
         self._wake()
 
+    def add_retune(self, retune: Retune) -> None:
+        """Queue new gossip and failure detector policies. They replace any that are still queued."""
+        self._orders = [order for order in self._orders if not isinstance(order, Retune)]
+        self._orders.append(retune)
+        self._wake()
+
     def mark_durable(self, token: int) -> None:
         """Record that all writes up to `token` are durable. Tokens start at 1."""
         self._durable_token = token
@@ -120,7 +126,7 @@ class Inbox:
     def put_back(self, inputs: Sequence[ReplicaInput | NumberedOrder]) -> None:
         """Return unhandled inputs from `take` to the front of their queues."""
         self._messages[:0] = [input for input in inputs if isinstance(input, FromPeer | FromGossip)]
-        self._orders[:0] = [input for input in inputs if isinstance(input, Order | Met | NumberedOrder)]
+        self._orders[:0] = [input for input in inputs if isinstance(input, Order | Met | Retune | NumberedOrder)]
         for input in inputs:
             if isinstance(input, Persisted):
                 self._durable_token = max(self._durable_token, input.token)

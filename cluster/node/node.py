@@ -22,13 +22,16 @@ import msgspec
 from cluster.causes.breakpoints import parse_breakpoints
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
+from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, NewerFormat
+from cluster.core.policy import RaftPolicy
 from cluster.core.replica import Replica
 from cluster.faults.plan import FaultPlan
 from cluster.node.control import ControlLink, MessageToNode, connect
 from cluster.node.driver import Driver
 from cluster.node.errors import PortUnavailable, StorageFailed, SupervisorUnreachable
 from cluster.node.fault_shim import FaultShim
+from cluster.node.heartbeat_log import HeartbeatLog
 from cluster.node.listener import Identity
 from cluster.node.recovered_state import RecoveredState
 from cluster.node.segments import SegmentedLog
@@ -43,6 +46,7 @@ from cluster.telemetry.control import (
     SetPlan,
     SetPolicy,
     SetTracing,
+    SetTuning,
 )
 from cluster.telemetry.events import NodeComplaint, NodeReady
 from cluster.telemetry.exits import EXIT_DEFECT as EXIT_DEFECT
@@ -63,7 +67,7 @@ class Node:
         # Seeded, so that election timeouts and gossip partners are reproducible. Never used for secrets.
         self._rng = random.Random(f"{spec.seed}/{spec.node}/{spec.epoch}")
         self._plan = spec.plan
-        self._raft_policy = spec.policy.raft
+        self._policy = spec.policy
         self._members = dict(spec.members)
         self._is_recording = spec.turns
         self._breakpoints = SetBreakpoints(())
@@ -113,6 +117,7 @@ class Node:
             warnings=self._warnings,
             control=self._control,
             on_internal_error=self.fail_internally,
+            heartbeat_log=HeartbeatLog(Tuning.from_policy(self._policy)) if spec.reports_heartbeats else None,
         )
         self._storage = Storage(
             segments,
@@ -171,7 +176,7 @@ class Node:
             spec.node,
             tuple(self._members),
             spec.voters,
-            msgspec.structs.replace(spec.policy, raft=self._raft_policy),
+            self._policy,
             self._rng,
             spec.epoch,
             recovered.hard,
@@ -187,9 +192,9 @@ class Node:
         if isinstance(message, SetPlan):
             self._set_plan(message.plan)
         elif isinstance(message, SetPolicy):
-            self._raft_policy = message.raft
-            if self._driver is not None:
-                self._driver.set_policy(message.raft)
+            self._set_raft_policy(message.raft)
+        elif isinstance(message, SetTuning):
+            self._tune(message)
         elif isinstance(message, SetTracing):
             self._set_recording(on=message.on)
         elif isinstance(message, SetBreakpoints):
@@ -212,6 +217,18 @@ class Node:
             self._plan = plan
         if self._driver is not None and self._driver.started:
             self._driver.apply(plan)
+
+    def _set_raft_policy(self, raft: RaftPolicy) -> None:
+        self._policy = msgspec.structs.replace(self._policy, raft=raft)
+        if self._driver is not None:
+            self._driver.set_policy(raft)
+
+    def _tune(self, message: SetTuning) -> None:
+        """Change gossip and failure detector settings. A node that is still starting builds its replica with them."""
+        policy = message.apply_to(self._policy)
+        if policy != self._policy and self._driver is not None:
+            self._driver.tune(policy)
+        self._policy = policy
 
     def _set_recording(self, *, on: bool) -> None:
         """Start or stop recording steps. Repeating the current setting has no effect."""

@@ -50,6 +50,7 @@ class Transport:
         codec: Codec[Any] = wire.PEER,
     ) -> None:
         self.sent = 0
+        self.gossip_bytes_sent = 0
         self.codec = codec
         self._identity = identity
         self._shim = shim
@@ -126,6 +127,7 @@ class Transport:
             self._warnings.add("oversized", f"gossip for {to} not sent: {error}")
             return
         self.sent += 1
+        self.gossip_bytes_sent += len(data)
         self._shim.send(to, data, self._datagrams.send, now_us)
 
     def flush(self) -> None:

@@ -109,6 +109,14 @@ class PendingEvents:
         return taken
 
 
+def _encode_welcome(name: str, view: ClusterView) -> bytes:
+    """Encode a client's first view. If it exceeds the frame limit, leave out the heartbeat history, which refills."""
+    try:
+        return CONTROL.encode(Welcome(name, view))
+    except ProtocolError:
+        return CONTROL.encode(Welcome(name, replace(view, heartbeat_reports={})))
+
+
 def _links_of(event: Event) -> int:
     return len(event.plan.links) if isinstance(event, PlanChanged) else 0
 
@@ -180,7 +188,7 @@ class AttachedClient:
         self._pending = PendingEvents()
         self._trace_frames.clear()
         if not paused:
-            self._connection.send_message(Welcome(self.name, view))
+            self._connection.write(_encode_welcome(self.name, view))
 
     def _flush_by(self, due_s: float) -> None:
         if self._flush_timer is not None:
@@ -316,7 +324,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
         client = AttachedClient(self, connection, name, hello.observer)
         self.has_had_operator |= not hello.observer
         # Send the view first and attach before the next event, so that no event falls between the two.
-        connection.send_message(Welcome(name, self.view))
+        connection.write(_encode_welcome(name, self.view))
         self.attach(client)
         self._event_hub.emit(SeatChanged(now_us(), name, joined=True, observer=hello.observer))
         return client

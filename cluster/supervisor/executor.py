@@ -16,7 +16,6 @@ from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.commands.grammar import parse
 from cluster.commands.roster import Roster
-from cluster.commands.settings import with_setting
 from cluster.commands.verbs import display_command
 from cluster.commands.verbs.lab_time import pace_text
 from cluster.core.errors import EnvironmentFailed, UsageError
@@ -162,9 +161,13 @@ class CommandExecutor:
         return describe_ended(leases)
 
     def _undo(self, _undo: model.Undo, issuer: str) -> str:
+        """Revert the issuer's newest active fault or newest tuning, whichever came later."""
         lease = self._lab.leases.newest_of(issuer)
+        tuned_us = self._lab.tuner.last_tuned_us(issuer)
+        if tuned_us is not None and (lease is None or lease.began_us <= tuned_us):
+            return self._lab.tuner.undo(issuer)
         if lease is None:
-            raise UsageError("nothing to undo: you have no active faults")
+            raise UsageError("nothing to undo: you have no active faults or tunings")
         self._expectations.cancel_repeated((lease,))
         self._lab.faults.end_and_reconcile((lease,), "undone")
         return describe_ended((lease,))
@@ -237,13 +240,13 @@ class CommandExecutor:
         self._lab.time.set_pace(pace)
         return "running in real time" if pace == 1 else f"running at {pace_text(pace)} speed"
 
-    async def _reset_lab(self) -> str:
+    async def _reset_lab(self, issuer: str) -> str:
         began_us = now_us()
         try:
             if self._lab.leases.frozen or self._lab.time.freeze_at:
                 self._lab.time.freeze_at = ""
                 self._lab.event_hub.emit(FreezeChanged(began_us, False))
-            has_leader = await self._lab.reset()
+            has_leader = await self._lab.reset(issuer)
         finally:
             self._resetting = False
         elapsed_s = (now_us() - began_us) / 1e6
@@ -253,7 +256,7 @@ class CommandExecutor:
 
     def _reset(self, _reset: model.Reset, issuer: str) -> CommandAnswer:
         self._resetting = True
-        return self._reset_lab()
+        return self._reset_lab(issuer)
 
     # ---- protocols and data -------------------------------------------------------------------------------------
 
@@ -343,8 +346,11 @@ class CommandExecutor:
         return f"workload: {rate:g} operations per second" if rate else "workload off"
 
     def _set(self, command: model.SetToggle, issuer: str) -> str:
-        self._lab.members.policy = with_setting(self._lab.members.policy, command.toggle, command.value)
+        self._lab.tuner.set(command.toggle, command.value)
         return f"{command.toggle} set to {command.value}; applies to each node when it next starts"
+
+    def _tune(self, command: model.Tune, issuer: str) -> str:
+        return self._lab.tuner.tune(command.changes, issuer) if command.changes else self._lab.tuner.describe()
 
 
 def _lease_result(lease: Lease) -> CommandResult:
@@ -371,4 +377,5 @@ _VERBS: dict[type, Callable[[CommandExecutor, Any, str], CommandAnswer]] = {
     model.Get: CommandExecutor._get,
     model.Workload: CommandExecutor._workload,
     model.SetToggle: CommandExecutor._set,
+    model.Tune: CommandExecutor._tune,
 }

@@ -25,6 +25,7 @@ from cluster.supervisor.members import LabLocation, Members
 from cluster.supervisor.nodes import ConnectedNodes
 from cluster.supervisor.profiles import build_lab_opened
 from cluster.supervisor.time_control import TimeControl
+from cluster.supervisor.tuning import Tuner
 from cluster.supervisor.workload import Workload
 from cluster.telemetry.control import HistoryLine, LabSpec
 from cluster.telemetry.events import Event, GroupChanged, LabKept
@@ -63,6 +64,7 @@ class Lab:
         self.nodes = ConnectedNodes(self.clock, recording=spec.turns)
         self.clients = WorkloadClients(self.clock, lambda history: checkers.add_history(history, now_us()))
         self.members = Members(spec, location, event_hub, self.fleet, self.leases, self.nodes, self.clients)
+        self.tuner = Tuner(self.members, self.nodes, event_hub)
         self.workload = Workload(spec.workload_rate, event_hub, self.fleet, self.clients, checkers, tasks)
         self.faults = FaultInjector(
             self.leases, event_hub, self.fleet, self.members, self.nodes, self.workload.verify_acked_writes
@@ -107,8 +109,11 @@ class Lab:
         self._committed.forget()
         self.members.erase_data(node)
 
-    async def reset(self) -> bool:
-        """End all faults, wipe all nodes and restart every process. Return whether a leader was elected in time."""
+    async def reset(self, by: str) -> bool:
+        """End all faults and tunings, wipe all nodes and restart every process, at the request of the client `by`.
+
+        Return whether a leader was elected in time.
+        """
         self.time.resume_clock()
         self.faults.clear("healed")
         processes = (*self.fleet.nodes, *self.fleet.clients)
@@ -118,6 +123,7 @@ class Lab:
         await self.fleet.wait_for_exit(processes)
         for node in self.members.nodes:
             self.wipe(node)
+        self.tuner.reset(by)
         self.checkers.reset(now_us())
         self.faults.publish_plan()
         for node in self.members.nodes:

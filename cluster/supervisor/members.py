@@ -137,6 +137,7 @@ class Members:
             plan=self._leases.plan(),
             clock_path=self._location.clock_path,
             turns=self._nodes.recording,
+            reports_heartbeats=True,
         )
         return self._spec.node_entry, msgspec.msgpack.encode(spec), Path(self._location.log_dir, f"{node}.log")
 

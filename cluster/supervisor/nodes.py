@@ -12,8 +12,9 @@ import asyncio
 from typing import Protocol
 
 from cluster.clock.lab_clock import LabClock
+from cluster.commands.tuning import TUNABLE_SETTINGS
 from cluster.core.errors import ProtocolError
-from cluster.core.policy import RaftPolicy
+from cluster.core.policy import Policy, RaftPolicy
 from cluster.core.types import SECOND, NodeId
 from cluster.faults.plan import FaultPlan, plan_for_node
 from cluster.supervisor.control_connection import ControlConnection
@@ -29,6 +30,7 @@ from cluster.telemetry.control import (
     SetPlan,
     SetPolicy,
     SetTracing,
+    SetTuning,
     TraceBatch,
 )
 
@@ -120,6 +122,7 @@ class ConnectedNodes:
         self._connections: dict[NodeId, NodeConnection] = {}
         self._plan = FaultPlan()
         self._raft_policy: RaftPolicy | None = None  # None until it is changed at run time
+        self._start_policy: Policy | None = None  # None until the first `tune` or `set`
         self._members: MembersChanged | None = None  # None until the membership changes
         self._breakpoints = SetBreakpoints(())
         self._at_breakpoint: list[NodeConnection] = []
@@ -134,6 +137,8 @@ class ConnectedNodes:
         node.set_plan(self._plan)
         if self._raft_policy is not None:
             node.send(SetPolicy(self._raft_policy))
+        if (policy := self._start_policy) is not None:
+            node.send(SetTuning(policy.gossip, policy.detect, TUNABLE_SETTINGS))
         node.send(SetTracing(self.recording))
         node.send(self._breakpoints)
         if self._members is not None:
@@ -161,6 +166,14 @@ class ConnectedNodes:
     def set_policy(self, raft: RaftPolicy) -> None:
         self._raft_policy = raft
         self._broadcast(SetPolicy(raft))
+
+    def tune(self, policy: Policy, settings: tuple[str, ...]) -> None:
+        """Change the named gossip and failure detector settings of the connected nodes to their values in `policy`."""
+        self._broadcast(SetTuning(policy.gossip, policy.detect, settings))
+
+    def set_start_policy(self, policy: Policy) -> None:
+        """Set the tunable settings for nodes that connect from now on. Their specs may predate a tuning."""
+        self._start_policy = policy
 
     def set_members(self, members: MembersChanged) -> None:
         """Update the membership. Connected nodes are notified only if the addresses have changed."""

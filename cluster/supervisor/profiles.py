@@ -14,7 +14,7 @@ import msgspec
 from cluster import __version__
 from cluster.clock.monotonic import now_us
 from cluster.commands.settings import bugs_in, check_bug_names, with_bugs
-from cluster.commands.tuning import Tuning
+from cluster.commands.tuning import Tuning, check_interval_fits_timeout, with_tuning
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
@@ -75,6 +75,8 @@ def check_spec(spec: LabSpec) -> None:
     if not 1 <= spec.clients <= 32:
         raise UsageError(f"the workload must have 1 to 32 clients, not {spec.clients}")
     check_bug_names(spec.mistakes)
+    untuned = policy_of(msgspec.structs.replace(spec, tuning=()))
+    check_interval_fits_timeout(Tuning.from_policy(untuned), Tuning.from_policy(policy_of(spec)))
 
 
 def nodes_of(spec: LabSpec) -> tuple[NodeId, ...]:
@@ -87,9 +89,9 @@ def voters_of(spec: LabSpec) -> tuple[NodeId, ...]:
 
 
 def policy_of(spec: LabSpec) -> Policy:
-    """Return the policy for all processes: the profile, adjusted for the number of nodes, with the injected bugs."""
+    """Return the policy for all processes: the profile, adjusted for the cluster size, with `--set` and the bugs."""
     policy = spec.policy or _slowed_for_many_nodes(PROFILES[spec.profile], spec.nodes)
-    return with_bugs(policy, spec.mistakes)
+    return with_bugs(with_tuning(policy, spec.tuning), spec.mistakes)
 
 
 def with_quick_first_election(policy: Policy, position: int) -> Policy:

@@ -7,9 +7,10 @@ The first frame must be `Hello`. On the wire, an attached client (a dashboard or
 from __future__ import annotations
 
 import msgspec
+from msgspec.structs import asdict, replace
 
 from cluster.core.gossip.messages import GossipMessage
-from cluster.core.policy import ClientPolicy, Policy, RaftPolicy
+from cluster.core.policy import ClientPolicy, DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.raft.messages import RaftMessage
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -36,6 +37,7 @@ class NodeSpec(msgspec.Struct, frozen=True):
     niceness: int = 5  # nodes yield the CPU to the dashboard; headless runs do not need this
     clock_path: str = ""  # the shared `lab_clock` file; "" for the machine's clock
     turns: bool = False  # trace every turn from startup
+    reports_heartbeats: bool = False  # fill `NodeState.heartbeats`, which only the φ chart needs
 
 
 class WorkloadSpec(msgspec.Struct, frozen=True):
@@ -86,6 +88,7 @@ class LabSpec(msgspec.Struct, frozen=True, kw_only=True):
     turns: bool = False  # trace from startup, as after `messages on`
     node_entry: str = "cluster.node.process:run"
     client_entry: str = "cluster.workload.process:run"
+    tuning: tuple[tuple[str, str], ...] = ()  # the (field, value) pairs of `--set`, applied after the profile
 
 
 class Opened(msgspec.Struct, frozen=True, array_like=True, tag="opened"):
@@ -128,6 +131,20 @@ class SetPolicy(msgspec.Struct, frozen=True, array_like=True, tag="set-policy"):
     """Changes the Raft policy of a running node. After a restart, the policy in `NodeSpec` applies."""
 
     raft: RaftPolicy
+
+
+class SetTuning(msgspec.Struct, frozen=True, array_like=True, tag="set-tuning"):
+    """Changes the named `settings` of a running node to their values in `gossip` and `detect`."""
+
+    gossip: GossipPolicy
+    detect: DetectPolicy
+    settings: tuple[str, ...]
+
+    def apply_to(self, policy: Policy) -> Policy:
+        """Return a copy of `policy` with the named settings changed."""
+        gossip = {name: value for name, value in asdict(self.gossip).items() if name in self.settings}
+        detect = {name: value for name, value in asdict(self.detect).items() if name in self.settings}
+        return replace(policy, gossip=replace(policy.gossip, **gossip), detect=replace(policy.detect, **detect))
 
 
 class SetTracing(msgspec.Struct, frozen=True, array_like=True, tag="record"):
@@ -340,6 +357,7 @@ ControlMessage = (
     Hello
     | SetPlan
     | SetPolicy
+    | SetTuning
     | SetTracing
     | SetBreakpoints
     | ResumeNodes

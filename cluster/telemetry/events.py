@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import msgspec
 
-from cluster.commands.tuning import Tuning
+from cluster.commands.tuning import Tuning, TuningChange
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -254,12 +254,16 @@ class LabOpened(msgspec.Struct, frozen=True, array_like=True, tag="lab"):
 
 
 class TuningChanged(msgspec.Struct, frozen=True, array_like=True, tag="tuning"):
-    """The gossip and failure detector settings of all nodes changed. `cause` is "tune", "undo" or "reset"."""
+    """The gossip and failure detector settings of all nodes after a "tune", "undo" or "reset", which is the `cause`.
+
+    The values may be the same as before. `changes` is what the `tune` command requested, also when it is undone.
+    """
 
     at_us: Micros
     tuning: Tuning
     cause: str
     by: str  # the client that sent the command
+    changes: tuple[TuningChange, ...] = ()
 
 
 class ProcessChanged(msgspec.Struct, frozen=True, array_like=True, tag="proc"):

@@ -36,6 +36,7 @@ from cluster.telemetry.view import (
     LIGHTS_MAX,
     RUMOURS_MAX,
     TUNINGS_MAX,
+    UNDOABLE_TUNINGS_MAX,
     VERDICTS_MAX,
     VOTES_MAX,
     ClusterView,
@@ -313,10 +314,11 @@ def _verdict(view: ClusterView, event: e.Verdict) -> ClusterView:
 
 
 def _tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
-    """Start a new tuning period, and update the copies of its values in `view.lab`."""
-    if view.lab is None:
-        return view
+    """If a value changed, start a new tuning period and update the copies of its values in `view.lab`."""
+    view = replace(view, undoable_tunings=_undoable_tunings_after(view, event))
     tuning = event.tuning
+    if view.lab is None or tuning == view.tuning:
+        return view
     text = (view.tuning.describe_change(tuning) if view.tuning else "") or tuning.describe()
     text = text if event.cause == "tune" else f"{event.cause}: {text}"
     lab = replace(
@@ -329,6 +331,15 @@ def _tuning_changed(view: ClusterView, event: e.TuningChanged) -> ClusterView:
     tunings = (*view.tunings, TuningPeriod(event.at_us, tuning, event.cause))[-TUNINGS_MAX:]
     view = replace(view, lab=lab, tunings=tunings)
     return _add_log_line(view, event.at_us, "", "TUNE", f"{text} by {event.by}", public_text=text)
+
+
+def _undoable_tunings_after(view: ClusterView, event: e.TuningChanged) -> tuple[e.TuningChanged, ...]:
+    if event.cause == "tune":
+        return (*view.undoable_tunings, event)[-UNDOABLE_TUNINGS_MAX:]
+    if event.cause == "undo":
+        reverted = view.undoable_tuning(event.by)
+        return tuple(tuning for tuning in view.undoable_tunings if tuning is not reverted)
+    return ()
 
 
 def _rumour_learned(view: ClusterView, event: e.RumourLearned) -> ClusterView:

@@ -30,6 +30,8 @@ class ProcessMetrics(msgspec.Struct, frozen=True):
     cpu_us: Micros
     telemetry_lost: int
     skew_us: Micros
+    heartbeats: bytes = b""
+    gossip_bytes_sent: int = 0
 
 
 def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_us: Micros) -> events.NodeState:
@@ -66,6 +68,8 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         cpu_us=metrics.cpu_us,
         telemetry_lost=metrics.telemetry_lost,
         skew_us=metrics.skew_us,
+        heartbeats=metrics.heartbeats,
+        gossip_bytes_sent=metrics.gossip_bytes_sent,
     )
 
 

@@ -21,6 +21,7 @@ from cluster.telemetry.exits import EXIT_DEFECT
 from cluster.telemetry.fold import fold
 from cluster.telemetry.script.expectation import CHECK_NAME as EXPECTATIONS
 from cluster.telemetry.script.results import NO_RESPONSE, ScriptTracker, repetition_client_name
+from cluster.telemetry.tuning_report import TuningReport
 from cluster.telemetry.view import EMPTY, EXITS_MAX, ClusterView, Rumour
 
 VERDICTS_REPORTED_MAX = 1_000
@@ -59,6 +60,7 @@ class Reporter:
         self._faults: dict[int, _FaultRecord] = {}
         self._verdicts = CappedList[Entry](VERDICTS_REPORTED_MAX)
         self._false_verdicts = 0
+        self._tunings = TuningReport()
         self._violations = CappedList[Entry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)
         self._refused = CappedList[Entry](REFUSALS_REPORTED_MAX)
@@ -81,6 +83,8 @@ class Reporter:
         self._leaders += [e.RoleTaken(x.node, x.began_us, "leader", x.term, x.node, "") for x in initial.reigns]
         for active in initial.faults.values():
             self._record_fault(active.fault)
+        for period in initial.tunings:
+            self._tunings.begin_period(initial, period)
         for exit in initial.exits:
             self._record_exit(exit)
         for check in initial.lights.values():
@@ -90,8 +94,11 @@ class Reporter:
         """Record events in arrival order."""
         for event in batch:
             before = self.view.lights
+            tunings_before = self.view.tunings
             self.view = fold(self.view, event)
             self._record_event(event)
+            if self.view.tunings is not tunings_before and self.view.tunings:
+                self._tunings.begin_period(self.view, self.view.tunings[-1])
             if isinstance(event, e.LightChanged):
                 self._record_check(event, before.get(event.light))
 
@@ -110,6 +117,7 @@ class Reporter:
             case e.Verdict(convicted=True):
                 self._verdicts.append(self._verdict(event))
                 self._false_verdicts += self.view.verdicts[-1].truth == "false"
+                self._tunings.record_suspicion(self.view.verdicts[-1])
             case e.AckedCounted():
                 self._acked_lost_max = max(self._acked_lost_max, event.lost)
                 self.violated |= event.lost > 0
@@ -234,6 +242,7 @@ class Reporter:
             "needless": self._needless,
             "expectations": self._expectations,
             "other_commands": self._other_commands,
+            "tunings": self._tunings.periods,
         }
         totals = {name: entries.total for name, entries in capped.items()}
         totals["refused"] += len(refused_late)
@@ -271,6 +280,7 @@ class Reporter:
             "linearizable": self._linearizable(),
             "invariants": self._invariants(),
             "verdicts": self._verdicts.items,
+            "tunings": self._tunings.document(view),
             "gossip": {"rounds": self._gossip_rounds(), "convergence_ms": self._convergence_ms()},
             "unavailable_ms": round(ops.longest_gap_us / 1000, 1) if ops else None,
             "unavailable_total_ms": round(ops.unavailable_us / 1000, 1) if ops else None,

@@ -25,6 +25,7 @@ from cluster.telemetry.events import (
     NodeState,
     OpsCounted,
     RumourLearned,
+    TuningChanged,
     UnexpectedExit,
     VoteGiven,
 )
@@ -48,6 +49,7 @@ LIGHTS_MAX = 100  # check statuses
 SEATS_MAX = 100  # attached clients
 SPEEDS_MAX = 64
 TUNINGS_MAX = 64
+UNDOABLE_TUNINGS_MAX = 200
 PROCESS_CHANGES_MAX = 600
 PARTITIONS_MAX = 64
 
@@ -298,6 +300,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     faults_total: int = 0  # including those that `past_faults` no longer holds
     leader_terms_total: int = 0  # including those that `reigns` no longer holds
     tunings: tuple[TuningPeriod, ...] = ()  # oldest first
+    undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
     process_changes: tuple[ProcessChange, ...] = ()  # oldest first
     partitions: tuple[Partition, ...] = ()  # oldest first
@@ -306,6 +309,10 @@ class ClusterView(msgspec.Struct, frozen=True):
     def tuning(self) -> Tuning | None:
         """The gossip and failure detector settings in force, or None if the lab has not reported them."""
         return self.tunings[-1].tuning if self.tunings else None
+
+    def undoable_tuning(self, client: str) -> TuningChanged | None:
+        """Return the client's newest tuning that has not been reverted, or None."""
+        return next((event for event in reversed(self.undoable_tunings) if event.by == client), None)
 
     def tuning_at(self, at_us: Micros) -> Tuning | None:
         """Return the settings that were in force at a machine time, or the oldest known ones for an earlier time."""

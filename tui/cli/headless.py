@@ -45,6 +45,7 @@ def run_headless(spec: LabSpec, steps: Steps, for_us: Micros, *, as_json: bool, 
     run, interrupted = asyncio.run(_run(spec, steps, for_us, lines))
     reporter = run.reporter
     document = reporter.document()
+    document["set"] = dict(spec.tuning)
     if run.is_kept:
         document["kept"] = run.lab
         print_error(f"the lab is still running: faultline attach {run.lab} (to stop it: attach --stop {run.lab})", GOOD)

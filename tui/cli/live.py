@@ -9,6 +9,7 @@ import click
 
 from cluster.commands.script import ScriptLine, parse_script_lines
 from cluster.commands.targets import ROLES
+from cluster.commands.tuning import TUNABLE_FIELDS, TuningChange
 from cluster.commands.verbs import VERBS
 from cluster.commands.verbs.scripting import NODE_STATES
 from cluster.core.errors import UsageError
@@ -19,7 +20,7 @@ from tui.cli.bug_list import list_bugs_if_requested
 from tui.cli.damaged_log import describe_log_damage
 from tui.cli.exits import GOOD, print_error
 from tui.cli.wrapping import wrap_words
-from tui.option_types import Duration, OperationsPerSecond, corrected_spelling
+from tui.option_types import Duration, OperationsPerSecond, corrected_spelling, set_option
 
 _NO_BREAK = "\0"  # placeholder for a non-breaking space
 
@@ -37,12 +38,17 @@ def _format_command_list() -> str:
     return "\n".join(lines).replace(_NO_BREAK, " ")
 
 
+def _format_tunable_fields() -> str:
+    return "\n".join(f"  {field.name:<18}{field.valid_values}" for field in TUNABLE_FIELDS.values())
+
+
 EPILOG = f"""\b
 Examples:
   faultline live -n 7 --profile lan
   faultline live --record run.flt --script faults.txt
   faultline live --headless --json --script - <<< 'at 3 crash leader'
   faultline live --break ack_before_fsync   inject a bug; watch the checks
+  faultline live --set detector=timeout --set timeout=2s
 
 A script has one command per line. Time 0 is when all nodes are up and a leader is elected:
 
@@ -63,6 +69,12 @@ Node states for `expect`: {", ".join(NODE_STATES)}.
 
 Add `for 3s` to set a fault's duration. By default a pause ends after 10 s and other faults after 10 min.
 `heal` ends all faults.
+
+`tune` changes gossip and failure detection on running nodes, and `--set` does so at startup. `undo` and `reset` revert
+a tuning; `heal` does not. `set` affects only nodes that start later. Fields for `tune` and `--set`:
+
+\b
+{_format_tunable_fields()}
 
 The report lists the outcome of every line, and every unexpected process exit with its cause. A node that crashes on
 its own is a violation; a process killed from outside does not change the verdict.
@@ -113,6 +125,7 @@ def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
     callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
+@set_option
 @click.option("--record", type=click.Path(dir_okay=False), default="", help="Write a recording for `faultline replay`.")
 @click.option("--messages", is_flag=True, help="Also record messages between nodes, for `faultline debug`.")
 @click.option("--script", type=click.Path(), default="", help="Run a script of timed commands; - reads standard input.")
@@ -148,6 +161,7 @@ def command(
     seed: int | None,
     rate: float,
     made: tuple[str, ...],
+    tuning: tuple[TuningChange, ...],
     record: str,
     messages: bool,
     script: str,
@@ -192,6 +206,7 @@ def command(
         data_dir=data,
         base_port=base_port or 0,
         workload_rate=rate,
+        tuning=tuning,
     )
     check_spec(spec := apply_stored_membership(spec))
     if record:

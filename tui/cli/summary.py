@@ -68,7 +68,7 @@ def format_report(report: dict[str, Any]) -> str:
 
 def format_spoken_report(report: dict[str, Any]) -> str:
     """Format a headless report without columns or symbols: `acked: 90 acknowledged writes, none lost`."""
-    rows = (mask_controls(f"{label.replace('#', '')}: {text}") for label, text in _rows(report))
+    rows = (mask_controls(f"{label.replace('#', '')}: {text}" if label else text) for label, text in _rows(report))
     return plain("\n".join([_heading(report), *rows]))
 
 
@@ -92,6 +92,7 @@ def _rows(report: dict[str, Any]) -> list[Row]:
         ("operations", _operations(report["ops"])),
         ("outages", f"longest gap {_ms(report['unavailable_ms'])}, total {_ms(report['unavailable_total_ms'])}"),
         ("suspicions", f"{totals['verdicts']} ({totals['false_verdicts']} false)"),
+        *_tuning_rows(report),
         ("acked", _acked(report)),
         ("history", _yes_no(report["linearizable"], "linearizable", "NOT LINEARIZABLE")),
         ("invariants", _invariants(report["invariants"], totals["violations"])),
@@ -108,6 +109,36 @@ def _operations(ops: Mapping[str, int]) -> str:
     in_flight = ops["invoked"] - ops["ok"] - ops["failed"] - ops["unknown"]
     completed = f"{ops['ok']} ok, {ops['failed']} failed, {ops['unknown']} unknown"
     return f"{completed}, {in_flight} in flight ({ops['invoked']} total)"
+
+
+def _tuning_rows(report: dict[str, Any]) -> list[Row]:
+    """Return three rows per tuning period, or none if the run used the profile's values throughout."""
+    periods = report["tunings"]
+    if len(periods) < 2 and not report.get("set"):
+        return []
+    rows: list[Row] = []
+    for number, period in enumerate(periods, 1):
+        changes = report.get("set", {}) if period["cause"] == "start" else period["changes"]
+        values = ", ".join(f"{field} {value}" for field, value in changes.items()) or "profile defaults"
+        cause = f" ({period['cause']})" if period["cause"] in ("undo", "reset") else ""
+        rows += [
+            (f"tuning {number}", f"{values}{cause}, from {period['at_ms'] / 1000:.1f} s {_until(period['ended_ms'])}"),
+            ("", _false_suspicions(period)),
+            ("", _detections(period)),
+        ]
+    return [*rows, *_truncation_rows(report, "tunings", "tunings")]
+
+
+def _false_suspicions(period: Mapping[str, Any]) -> str:
+    count = f"{_format_count(period['false_suspicions'], 'false suspicion')} in {period['duration_ms'] / 1000:.1f} s"
+    return f"{count} ({period['false_per_min']:.1f} per minute)" if period["false_per_min"] else count
+
+
+def _detections(period: Mapping[str, Any]) -> str:
+    count = _format_count(period["detections"], "correct suspicion")
+    if not period["detections"]:
+        return count
+    return f"{count}, detection time mean {_ms(period['detection_mean_ms'])}, max {_ms(period['detection_max_ms'])}"
 
 
 def _truncation_rows(report: dict[str, Any], name: str, noun: str) -> list[Row]:

@@ -38,14 +38,14 @@ class Heal(BaseCommand, frozen=True):
 
 
 class Undo(BaseCommand, frozen=True):
-    """Ends the requesting client's most recent fault."""
+    """Reverts the requesting client's most recent fault or tuning."""
 
     def canonical(self) -> str:
         return "undo"
 
 
 class Reset(BaseCommand, frozen=True):
-    """Heals all faults, erases all disks and restarts all nodes."""
+    """Heals all faults, reverts all tunings, erases all disks and restarts all nodes."""
 
     def canonical(self) -> str:
         return "reset"
@@ -88,7 +88,7 @@ VERBS = (
         usage="undo",
         group="repair",
         danger="none",
-        help="End your most recent fault.",
+        help="Revert your most recent fault or tuning.",
         example="undo",
     ),
     Verb(
@@ -97,7 +97,7 @@ VERBS = (
         usage="reset",
         group="repair",
         danger="data",
-        help="Reset the cluster: heal all faults, erase all disks and restart all nodes.",
+        help="Reset the cluster: heal all faults, revert all tunings, erase all disks and restart all nodes.",
         example="reset",
     ),
 )

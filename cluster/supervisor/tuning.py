@@ -1,0 +1,139 @@
+"""Applies `tune` and `set` to a live lab, and reverts tunings for `undo` and `reset`.
+
+A lab has two policies. The *running* policy is what `tune` shows and changes. The *start* policy is what a node gets
+when it starts; it also contains the changes made with `set`. Both are derived by applying a list of edits in order.
+
+Invariants:
+- `tune` changes only the fields that it names, so a node keeps the other values that it started with.
+- For a node that starts, the later of a `set` and a `tune` of the same field wins.
+- Undoing a tuning removes only that edit. Later edits by other clients stay in force.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from cluster.clock.monotonic import now_us
+from cluster.commands.settings import with_setting
+from cluster.commands.tuning import (
+    TUNABLE_FIELDS,
+    Tuning,
+    TuningChange,
+    check_interval_fits_timeout,
+    settings_changed_by,
+    with_tuning,
+)
+from cluster.core.policy import Policy
+from cluster.core.types import Micros
+from cluster.supervisor.event_hub import EventHub
+from cluster.supervisor.members import Members
+from cluster.supervisor.nodes import ConnectedNodes
+from cluster.telemetry.events import TuningChanged
+from cluster.telemetry.view import UNDOABLE_TUNINGS_MAX
+
+
+class _TuneEdit(msgspec.Struct, frozen=True, eq=False):
+    changes: tuple[TuningChange, ...]
+    by: str
+    at_us: Micros
+
+
+class _SetEdit(msgspec.Struct, frozen=True, eq=False):
+    setting: str
+    value: str
+
+
+class Tuner:
+    """Keeps `Members.policy` (the start policy) and the connected nodes up to date with the edits."""
+
+    def __init__(self, members: Members, nodes: ConnectedNodes, event_hub: EventHub) -> None:
+        self._members = members
+        self._nodes = nodes
+        self._event_hub = event_hub
+        self._untuned = members.policy  # the initial policy with every `set`, which `reset` returns to
+        self._running = members.policy
+        self._running_before_edits = self._start_before_edits = members.policy
+        self._edits: list[_TuneEdit | _SetEdit] = []
+
+    def describe(self) -> str:
+        """List the values in force, and those that `set` has changed for nodes that start."""
+        running = Tuning.from_policy(self._running)
+        start = Tuning.from_policy(self._members.policy)
+        pending = ", ".join(f"{field} {start.text(field)}" for field in running.changed_fields(start))
+        return running.describe() + (f"; nodes started after `set` use {pending}" if pending else "")
+
+    def tune(self, changes: tuple[TuningChange, ...], by: str) -> str:
+        """Apply changes to all nodes and describe the result. Raise `UsageError`, and change nothing, if invalid."""
+        before = Tuning.from_policy(self._running)
+        check_interval_fits_timeout(before, Tuning.from_policy(with_tuning(self._running, changes)))
+        self._append(_TuneEdit(changes, by, now_us()))
+        changed = self._apply_edits(changes, "tune", by)
+        if not changed:
+            return ", ".join(f"{field} is already {value}" for field, value in changes)
+        return changed + _describe_unused_fields(changes, Tuning.from_policy(self._running).detector)
+
+    def set(self, setting: str, value: str) -> None:
+        """Change a setting for nodes that start from now on. Raise `UsageError`, and change nothing, if invalid."""
+        self._members.policy = with_setting(self._members.policy, setting, value)
+        self._untuned = with_setting(self._untuned, setting, value)
+        self._append(_SetEdit(setting, value))
+        self._nodes.set_start_policy(self._members.policy)
+
+    def last_tuned_us(self, client: str) -> Micros | None:
+        """Return the time of the client's newest tuning that can be undone, or None if it has none."""
+        edit = self._newest_of(client)
+        return None if edit is None else edit.at_us
+
+    def undo(self, client: str) -> str:
+        """Revert the client's newest tuning, which must exist, and describe the result."""
+        edit = self._newest_of(client)
+        assert edit is not None, "the caller checks last_tuned_us first"
+        self._edits.remove(edit)
+        return f"tuning reverted: {self._apply_edits(edit.changes, 'undo', client) or 'no value changed'}"
+
+    def reset(self, by: str) -> None:
+        """Revert all tunings. The caller restarts every node, so the values from `set` take effect."""
+        was_edited = bool(self._edits) or self._running != self._untuned
+        self._edits.clear()
+        self._running_before_edits = self._start_before_edits = self._untuned
+        if was_edited:
+            self._apply_edits((), "reset", by)
+
+    def _newest_of(self, client: str) -> _TuneEdit | None:
+        return next((edit for edit in reversed(self._edits) if isinstance(edit, _TuneEdit) and edit.by == client), None)
+
+    def _append(self, edit: _TuneEdit | _SetEdit) -> None:
+        self._edits.append(edit)
+        if len(self._edits) > UNDOABLE_TUNINGS_MAX:  # older edits stay in force, but can no longer be undone
+            oldest = self._edits.pop(0)
+            self._running_before_edits, self._start_before_edits = _after_edit(
+                self._running_before_edits, self._start_before_edits, oldest
+            )
+
+    def _apply_edits(self, changes: tuple[TuningChange, ...], cause: str, by: str) -> str:
+        """Derive both policies again, and send the fields of `changes` to the nodes. Describe what changed, if any."""
+        before = Tuning.from_policy(self._running)
+        running = self._running_before_edits
+        start = self._start_before_edits
+        for edit in self._edits:
+            running, start = _after_edit(running, start, edit)
+        self._running = running
+        self._members.policy = start
+        self._nodes.set_start_policy(start)
+        self._nodes.tune(running, settings_changed_by(changes))
+        after = Tuning.from_policy(running)
+        self._event_hub.emit(TuningChanged(now_us(), after, cause, by, changes))
+        return before.describe_change(after)
+
+
+def _after_edit(running: Policy, start: Policy, edit: _TuneEdit | _SetEdit) -> tuple[Policy, Policy]:
+    """Return the running policy and the start policy after an edit."""
+    if isinstance(edit, _SetEdit):
+        return running, with_setting(start, edit.setting, edit.value)
+    return with_tuning(running, edit.changes), with_tuning(start, edit.changes)
+
+
+def _describe_unused_fields(changes: tuple[TuningChange, ...], detector: str) -> str:
+    """Return a note that names the changed fields that the active detector ignores, or ""."""
+    unused = [field for field, _ in changes if detector not in TUNABLE_FIELDS[field].used_by]
+    return f"; the {detector} detector does not use {' or '.join(unused)}" if unused else ""
