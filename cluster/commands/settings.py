@@ -12,6 +12,7 @@ from collections.abc import Iterable
 
 import msgspec
 
+from cluster.commands.injected_bugs import INJECTED_BUGS
 from cluster.commands.normalization import ON_OFF_WORDS, match_name
 from cluster.commands.quantities import read_duration, read_number, write_duration, write_number
 from cluster.commands.words import Word, did_you_mean, invalid_word
@@ -25,8 +26,7 @@ _DEFAULT_POLICIES: dict[str, RaftPolicy | GossipPolicy | DetectPolicy | ClientPo
     "detect": DetectPolicy(),
     "client": ClientPolicy(),
 }
-# Every boolean in these sections injects a bug: a safeguard when it is off, any other field when it is on.
-_SECTIONS_WITH_BUGS = ("raft", "client")
+# These settings inject a bug when they are off. The other settings in `INJECTED_BUGS` do so when they are on.
 _SAFEGUARDS = ("pre_vote", "check_quorum")
 DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 
@@ -41,6 +41,7 @@ _RANGES: dict[str, tuple[float, float]] = {
     "snapshot_trailing": (0, 10_000_000),
     "fanout": (1, NODES_MAX),
     "random_entries": (0, NODES_MAX),
+    "key_workload_rounds": (0, 1_000),
     # Deltas and digests share one datagram, and the default already fills it.
     "mtu_bytes": (512, GossipPolicy().mtu_bytes),
     "threshold": (0.1, 1_000.0),
@@ -94,12 +95,7 @@ def with_setting(policy: Policy, setting: str, value: str) -> Policy:
 
 def bug_settings() -> dict[str, str]:
     """Map each injectable bug to the value of its setting that enables it, such as "pre_vote" -> "off"."""
-    fields = (
-        field
-        for field, section in setting_sections().items()
-        if section in _SECTIONS_WITH_BUGS and isinstance(_default(field), bool)
-    )
-    return {field: "off" if field in _SAFEGUARDS else "on" for field in fields}
+    return {field: "off" if field in _SAFEGUARDS else "on" for field in setting_sections() if field in INJECTED_BUGS}
 
 
 def check_bug_names(names: Iterable[str]) -> None:
@@ -111,9 +107,10 @@ def check_bug_names(names: Iterable[str]) -> None:
 
 
 def with_bugs(policy: Policy, names: Iterable[str]) -> Policy:
-    """Return a copy of `policy` with the named bugs injected."""
+    """Return a copy of `policy` with the named bugs injected, and with the settings that they need."""
     for name in names:
-        policy = with_setting(policy, name, bug_settings()[name])
+        for setting, value in ((name, bug_settings()[name]), *INJECTED_BUGS[name].needs):
+            policy = with_setting(policy, setting, value)
     return policy
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 import msgspec
 
 from cluster.commands.tuning import Tuning, TuningChange
+from cluster.core.gossip.status import GossipStatus
 from cluster.core.raft.reasons import RoleReason, VoteReason
 from cluster.core.types import Micros, NodeId
 from cluster.faults.plan import FaultPlan
@@ -95,6 +96,7 @@ class NodeState(msgspec.Struct, frozen=True, array_like=True, tag="state"):
     telemetry_lost: int
     skew_us: Micros
     heartbeats: bytes = b""  # heartbeat arrivals since the previous state, from `heartbeat_reports.encode_report`
+    gossip: GossipStatus | None = None  # for the gossip monitors; None in older recordings
     gossip_bytes_sent: int = 0  # the encoded size of all gossip datagrams, including those that a fault dropped
 
 

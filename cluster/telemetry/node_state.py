@@ -68,6 +68,7 @@ def build_node_state(replica: Replica, metrics: ProcessMetrics, now: Micros, at_
         cpu_us=metrics.cpu_us,
         telemetry_lost=metrics.telemetry_lost,
         skew_us=metrics.skew_us,
+        gossip=replica.gossip_status(),
         heartbeats=metrics.heartbeats,
         gossip_bytes_sent=metrics.gossip_bytes_sent,
     )
