@@ -108,7 +108,10 @@ def _turns(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator
         )
         # Perfetto counts time from the first event of a file, which may be a part of a run.
         args = {"step": turn.step, "at": format_seconds(turn.at_us), "told": sentence, **transit, **changed}
-        yield {**_slice(node_number(turn.node), bounds.begin, bounds.end, turn.took, turn.took), "args": args}
+        yield {
+            **_slice(node_number(turn.node), bounds.begin, bounds.end, turn.input_kind, turn.input_kind),
+            "args": args,
+        }
 
 
 def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> Iterator[Event]:
@@ -124,7 +127,7 @@ def _leader_terms(turns: list[Turn], slices: list[_Slice], trace: RunTrace) -> I
             yield _slice(
                 node_number(turn.node),
                 span.begin,
-                span.end if turn.took == START else bounds.begin,
+                span.end if turn.input_kind == START else bounds.begin,
                 f"leader of term {led}",
                 "leader",
             )
@@ -144,7 +147,9 @@ def _term_led(trace: RunTrace, turn: Turn) -> int:
 def _arrows(turns: list[Turn], slices: list[_Slice]) -> Iterator[Event]:
     """Yield the start and end events of an arrow for each received message, except gossip."""
     received_slices = {
-        turn.trigger: bounds for turn, bounds in zip(turns, slices, strict=True) if turn.sender and turn.took != GOSSIP
+        turn.trigger: bounds
+        for turn, bounds in zip(turns, slices, strict=True)
+        if turn.sender and turn.input_kind != GOSSIP
     }
     for turn, bounds in zip(turns, slices, strict=True):
         for sent in turn.sent:

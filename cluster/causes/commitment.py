@@ -65,7 +65,7 @@ def _first_commit(trace: RunTrace, node: NodeId, index: int, until: int) -> Turn
 def _is_leader_decision(turn: Turn) -> bool:
     """Check whether a commit index rose because the node counted a quorum, and not because it learned the value."""
     from_leader = isinstance(turn.input, FromPeer) and isinstance(turn.input.message, AppendEntries | InstallSnapshot)
-    return not from_leader and turn.took not in (START, RECORD)
+    return not from_leader and turn.input_kind not in (START, RECORD)
 
 
 def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator[Claim]:
@@ -74,7 +74,7 @@ def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator
     if _is_leader_decision(commit_turn):
         yield from _leader_decision(trace, commit_turn, index)
         return
-    if commit_turn.took == RECORD:
+    if commit_turn.input_kind == RECORD:
         yield claims.CommitNotTraced(
             commit_turn.step, commit_turn.node, index, term, trace.gap_before(commit_turn).cause
         )
@@ -86,7 +86,7 @@ def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator
     decision = _original_decision(trace, index, term, commit_turn.step)
     if decision is not None:
         yield from _leader_decision(trace, decision, index)
-    elif commit_turn.took != RECORD:
+    elif commit_turn.input_kind != RECORD:
         senders = [commit_turn.sender] if commit_turn.sender else []
         yield from gap_claims(trace, senders, 0, commit_turn.step) or gap_claims(
             trace, trace.nodes, 0, commit_turn.step
@@ -94,7 +94,7 @@ def _why_commit_rose(trace: RunTrace, commit_turn: Turn, index: int) -> Iterator
 
 
 def _commit_source(commit_turn: Turn) -> EntrySource:
-    if commit_turn.took == START:
+    if commit_turn.input_kind == START:
         return EntrySource.DISK
     if any(isinstance(report, SnapshotInstalled) for report in commit_turn.reports):
         return EntrySource.SNAPSHOT
@@ -116,7 +116,7 @@ def _leader_decision(trace: RunTrace, turn: Turn, index: int) -> Iterator[Claim]
     quorum = count_quorum(trace, configuration_of_commit(trace, turn), index, term, turn.step, ever=True)
     yield claims.EntryCommitted(turn.step, turn.node, index, term, quorum)
     yield claim_of_turn(trace, turn)
-    leader_term = trace.number(turn.node, "term", turn.step)
+    leader_term = trace.int_value(turn.node, "term", turn.step)
     acknowledgements: dict[NodeId, Turn] = {}
     for earlier in trace.turns_before(turn):
         response = earlier.input.message if isinstance(earlier.input, FromPeer) else None
@@ -151,7 +151,9 @@ def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int)
     node = entry.got.node
     quorum = count_quorum(trace, current_configuration(trace, node, step), index, entry.term, step, ever=False)
     obstacle = _obstacle(trace, node, entry.term, step) if quorum is not None and quorum.reached else None
-    yield claims.EntryNotCommitted(step, node, index, entry.term, trace.number(node, "commit", step), quorum, obstacle)
+    yield claims.EntryNotCommitted(
+        step, node, index, entry.term, trace.int_value(node, "commit", step), quorum, obstacle
+    )
     if entry.term and (decision := _original_decision(trace, index, entry.term, step)) is not None:
         yield from [
             claim for claim in _leader_decision(trace, decision, index) if not isinstance(claim, claims.Handled)
@@ -163,14 +165,14 @@ def _why_not_committed(trace: RunTrace, index: int, entry: HeldEntry, step: int)
 def _obstacle(trace: RunTrace, node: NodeId, term: int, step: int) -> Obstacle:
     if trace.value(node, "role", step) != "leader":
         return Obstacle.NOT_LEADER
-    return Obstacle.ACKS_PENDING if trace.number(node, "term", step) == term else Obstacle.OLDER_TERM
+    return Obstacle.ACKS_PENDING if trace.int_value(node, "term", step) == term else Obstacle.OLDER_TERM
 
 
 def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Turn) -> Iterator[Claim]:
     """Explain how a node lost an entry in `removal_turn`, and how far the entry had been replicated."""
     node = removal_turn.node
     successor = log_after(trace, removal_turn).term_at(index)
-    truncated = removal_turn.cut is not None and removal_turn.cut[0] <= index
+    truncated = removal_turn.truncated is not None and removal_turn.truncated[0] <= index
     if successor is not None and not truncated and not (entry.term and successor):
         return  # only the trace's knowledge of the term changed: it may be the same entry
     gap = trace.gap(node, entry.got.step, removal_turn.step)
@@ -180,7 +182,7 @@ def _why_removed(trace: RunTrace, index: int, entry: HeldEntry, removal_turn: Tu
     if truncated:
         removal = Removal.TRUNCATED
     else:
-        removal = Removal.RESTART if removal_turn.took == START else Removal.SNAPSHOT
+        removal = Removal.RESTART if removal_turn.input_kind == START else Removal.SNAPSHOT
     until = removal_turn.step - 1
     quorum = count_quorum(trace, current_configuration(trace, node, until), index, entry.term, until, ever=True)
     yield claims.EntryRemoved(removal_turn.step, node, index, entry.term, removal, quorum)
@@ -240,7 +242,7 @@ def _delivery_outcomes(
 ) -> Iterator[Claim]:
     """Report the message in which a follower accepted an entry or, if there is none, how the messages failed."""
     arrivals = sorted(
-        [traced.taken for traced in deliveries if traced.taken is not None and traced.taken.step <= until],
+        [traced.received for traced in deliveries if traced.received is not None and traced.received.step <= until],
         key=trace.position,
     )
     for turn in arrivals:

@@ -46,7 +46,7 @@ class RunPosition(msgspec.Struct, frozen=True):
 
 
 class GoTo(msgspec.Struct, frozen=True):
-    place: RunPosition
+    position: RunPosition
 
 
 class Move(msgspec.Struct, frozen=True):

@@ -56,12 +56,12 @@ class NotReached(UsageError):
 class Answer(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one command: the new position and the output lines.
 
-    `future` is the name of the current branch. `reasons` and `hits` repeat parts of `text` as structured data.
+    `branch` is the name of the current branch. `reasons` and `hits` repeat parts of `text` as structured data.
     """
 
     step: int
     at_us: Micros
-    future: str
+    branch: str = msgspec.field(name="future")
     text: tuple[str, ...]
     reasons: tuple[Reason, ...] = ()
     hits: tuple[Hit, ...] = ()
@@ -183,7 +183,7 @@ class ReadOnlyDebugger(Generic[R]):
         """Execute one command. Raise `UsageError` if it is invalid, or `NotReached` if its target does not exist."""
         command = debug_commands.parse_command(text)
         pattern = (
-            command.place.pattern if isinstance(command, debug_commands.GoTo) else getattr(command, "pattern", None)
+            command.position.pattern if isinstance(command, debug_commands.GoTo) else getattr(command, "pattern", None)
         )
         if pattern is not None:
             self._check_nodes((*pattern.of, *pattern.sender, *pattern.receiver))
@@ -214,7 +214,7 @@ class ReadOnlyDebugger(Generic[R]):
     def _answer_with(self, *text: str, reasons: Iterable[Reason] = (), hits: Iterable[Hit] = ()) -> Answer:
         at_us = self.run.at_us(self.step)
         return Answer(
-            step=self.step, at_us=at_us, future=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
+            step=self.step, at_us=at_us, branch=self.run.name, text=text, reasons=tuple(reasons), hits=tuple(hits)
         )
 
     def _go_to_step(self, step: int, description: str = "") -> Answer:
@@ -229,7 +229,7 @@ class ReadOnlyDebugger(Generic[R]):
         )
 
     def _to(self, command: debug_commands.GoTo) -> Answer:
-        position = command.place
+        position = command.position
         run = self.run
         if position.pattern is not None:
             return self._to_next(position.pattern)
@@ -256,14 +256,14 @@ class ReadOnlyDebugger(Generic[R]):
         return self._go_to_step(step)
 
     def _to_next(self, pattern: Pattern) -> Answer:
-        hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stand > self.step), None)
+        hit = next((hit for hit in self.run.hits(pattern, self.step) if hit.stop_step > self.step), None)
         if hit is None:
             raise NotReached(self._not_found_text(pattern))
         return self._go_to_hit(hit)
 
     def _go_to_hit(self, hit: Hit) -> Answer:
         answer = self._go_to_step(
-            hit.stand, hit.text if hit.stand == hit.step else f"before step {hit.step}: {hit.text}"
+            hit.stop_step, hit.text if hit.stop_step == hit.step else f"before step {hit.step}: {hit.text}"
         )
         self._current_hit = hit
         return answer
@@ -284,7 +284,7 @@ class ReadOnlyDebugger(Generic[R]):
         message = self.run.find_message(number)
         if message is None:
             raise NotReached(self._no_message_text(number))
-        end = message.taken or message.lost
+        end = message.received or message.lost
         if end is None:
             raise NotReached(f"m{number} is still in flight when the run ends")
         return self._go_to_hit(Hit(end.step, end.step - 1, render(message_outcome(self.run.trace, number)), number))
@@ -348,7 +348,7 @@ class ReadOnlyDebugger(Generic[R]):
             if not self.step:  # nothing has happened at step 0, so the question is about the whole run
                 self.run.finish()
             return why_newest(trace, command.pattern, self.run.nodes, self.step or self.run.steps_available)
-        if self._current_hit is not None and self._current_hit.stand < self._current_hit.step:
+        if self._current_hit is not None and self._current_hit.stop_step < self._current_hit.step:
             return why_hit(trace, self._current_hit)
         return why_step(trace, self.step)
 
@@ -367,7 +367,7 @@ class ReadOnlyDebugger(Generic[R]):
         named = [node for node in self.run.nodes if any(witness.node == node for witness in witnesses)]
         causes = (
             why_step(trace, self.step)
-            if trace.at(self.step)
+            if trace.turns_at(self.step)
             else describe_nodes(trace, named or self.run.nodes, self.step)
         )
         return [InvariantViolated(self.step, first_violation.light, first_violation.evidence), *witnesses, *causes]
@@ -391,9 +391,9 @@ class ReadOnlyDebugger(Generic[R]):
     def _no_message_text(self, number: int) -> str:
         """Explain why `number` is not a message. Timers, disk writes and requests share the same id sequence."""
         turn = self.run.trace.handler_of(number)
-        if turn is None or turn.took not in _NON_MESSAGE_INPUTS:
+        if turn is None or turn.input_kind not in _NON_MESSAGE_INPUTS:
             return f"there is no message m{number} in {self.run.steps_available:,} steps"
-        return f"m{number} is {_NON_MESSAGE_INPUTS[turn.took]} {turn.node}, not a message"
+        return f"m{number} is {_NON_MESSAGE_INPUTS[turn.input_kind]} {turn.node}, not a message"
 
     def _later_hint(self, pattern: Pattern) -> str:
         """Suggest a later step at which the pattern matches, for a question that was asked too early."""

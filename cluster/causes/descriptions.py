@@ -8,7 +8,7 @@ from __future__ import annotations
 from cluster.causes import rendering
 from cluster.causes.claims import Handled
 from cluster.causes.observations import (
-    claim_of_happening,
+    claim_of_external_event,
     effects_of,
     input_of,
     sent_claims,
@@ -46,7 +46,7 @@ def describe_loss(lost: LostMessage) -> str:
 
 def describe_input(turn: Turn, sent: SentMessage | None) -> str:
     """Describe the input of a turn. `sent` is the message that it received, if the trace contains the sending."""
-    if turn.took == RECORD:
+    if turn.input_kind == RECORD:
         return f"{turn.node}'s trace begins"
     return rendering.input_text(turn.node, input_of(turn, sent))
 
@@ -84,7 +84,7 @@ def describe_effects(turn: Turn) -> str:
 
 def describe_turn(turn: Turn, sent: SentMessage | None) -> str:
     """Describe the input and the effects of a turn."""
-    if turn.took == RECORD:
+    if turn.input_kind == RECORD:
         return describe_input(turn, sent)
     return rendering.render(Handled(turn.step, turn.node, input_of(turn, sent), effects_of(turn)))
 
@@ -94,6 +94,6 @@ def describe_sent_messages(turn: Turn) -> list[str]:
     return [rendering.render(claim) for claim in sent_claims(turn)]
 
 
-def describe_happening(external_event: ExternalEvent) -> str:
+def describe_external_event(external_event: ExternalEvent) -> str:
     """Describe a fault, a process change or a violation."""
-    return rendering.render(claim_of_happening(external_event))
+    return rendering.render(claim_of_external_event(external_event))

@@ -62,9 +62,9 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     Attributes:
         messages: Message ids, in the order in which they were received or lost.
         turns: The turns that received those messages or, in a note, the node's local event.
-        happenings: In a fault row, the faults, process state changes and violations.
+        events: In a fault row, the faults, process state changes and violations.
         inside: In a fold, the rows that it collapses.
-        took: The kind of all messages in the row.
+        message_kind: The kind of all messages in the row.
         kinds: In a fold, the number of messages of each kind.
         lost: In a fold, how many of those messages were lost.
         ahead: The nodes whose role changes in a row above but at a later step, each with that step.
@@ -76,9 +76,9 @@ class DiagramRow(msgspec.Struct, frozen=True, eq=False, gc=False):
     at_us: Micros
     messages: tuple[int, ...] = ()
     turns: tuple[Turn, ...] = ()
-    happenings: tuple[ExternalEvent, ...] = ()
+    events: tuple[ExternalEvent, ...] = ()
     inside: tuple[DiagramRow, ...] = ()
-    took: str = ""
+    message_kind: str = ""
     kinds: tuple[tuple[str, int], ...] = ()
     lost: int = 0
     ahead: tuple[tuple[NodeId, int], ...] = ()
@@ -100,7 +100,7 @@ def rows_between(rows: Iterable[DiagramRow], first: int, last: int) -> list[Diag
             continue
         folds = _Folds()
         for inner in inside:
-            folds.wait(inner)
+            folds.queue(inner)
         found += folds.rows_with(())
     return found
 
@@ -110,58 +110,58 @@ class _OpenRow:
 
     __slots__ = (
         "_ahead",
-        "_closed",
+        "_cached",
         "at_us",
-        "happenings",
+        "events",
+        "index",
         "kind",
+        "message_kind",
         "messages",
-        "place",
         "routine",
         "steps",
-        "took",
         "turns",
     )
 
     def __init__(
-        self, kind: str, place: int, step: int, at_us: Micros, *, routine: bool = False, took: str = ""
+        self, kind: str, index: int, step: int, at_us: Micros, *, routine: bool = False, message_kind: str = ""
     ) -> None:
         self.kind = kind
-        self.place = place
+        self.index = index
         self.at_us = at_us
         self.routine = routine
-        self.took = took
+        self.message_kind = message_kind
         self.steps = [step]
         self.messages: list[int] = []
         self.turns: list[Turn] = []
-        self.happenings: list[ExternalEvent] = []
+        self.events: list[ExternalEvent] = []
         self._ahead: dict[NodeId, int] = {}
-        self._closed: DiagramRow | None = None
+        self._cached: DiagramRow | None = None
 
     def node_is_ahead(self, node: NodeId, step: int) -> None:
         """Record that an earlier row already shows the role change that `node` makes at the later `step`."""
         self._ahead[node] = step
-        self._closed = None
+        self._cached = None
 
     def join(self, step: int) -> None:
         """Extend the row to cover `step`."""
         self.steps.append(step)
-        self._closed = None
+        self._cached = None
 
-    def closed(self) -> DiagramRow:
+    def to_row(self) -> DiagramRow:
         """Return the row as a `DiagramRow`. The result is the same object until the row changes."""
-        if self._closed is None:
-            self._closed = DiagramRow(
+        if self._cached is None:
+            self._cached = DiagramRow(
                 self.kind,
                 self.steps[0],
                 max(self.steps),
                 self.at_us,
                 tuple(self.messages),
                 tuple(self.turns),
-                tuple(self.happenings),
-                took=self.took,
+                tuple(self.events),
+                message_kind=self.message_kind,
                 ahead=tuple(self._ahead.items()),
             )
-        return self._closed
+        return self._cached
 
 
 def build_rows(trace: RunTrace) -> tuple[DiagramRow, ...]:
@@ -214,8 +214,12 @@ class Diagram:
         records.sort(key=lambda entry: entry[:2])
         return (record for _, _, record in records)
 
-    def _new_row(self, kind: str, step: int, at_us: Micros, *, routine: bool = False, took: str = "") -> _OpenRow:
-        row = _OpenRow(kind, self._older_count + len(self._rows), step, at_us, routine=routine, took=took)
+    def _new_row(
+        self, kind: str, step: int, at_us: Micros, *, routine: bool = False, message_kind: str = ""
+    ) -> _OpenRow:
+        row = _OpenRow(
+            kind, self._older_count + len(self._rows), step, at_us, routine=routine, message_kind=message_kind
+        )
         self._rows.append(row)
         return row
 
@@ -229,10 +233,14 @@ class Diagram:
             self._role_of[turn.node] = role.after
         delivery = self.trace.message(turn.trigger) if turn.sender else None
         if delivery is None:
-            if (role is not None and turn.took not in (START, RECORD)) or turn.cut is not None or turn.took == WAKE:
+            if (
+                (role is not None and turn.input_kind not in (START, RECORD))
+                or turn.truncated is not None
+                or turn.input_kind == WAKE
+            ):
                 row = self._new_row(NOTE, turn.step, turn.at_us)
                 row.turns.append(turn)
-                self._row_of[turn.node] = row.place
+                self._row_of[turn.node] = row.index
             return
         sent = delivery.sent
         late = sent.kind in _ROLE_THAT_AWAITS and before != _ROLE_THAT_AWAITS[sent.kind]
@@ -245,36 +253,36 @@ class Diagram:
         )
         row.messages.append(sent.number)
         row.turns.append(turn)
-        self._row_of[turn.node] = row.place
+        self._row_of[turn.node] = row.index
 
     def _new_message_row(self, turn: Turn, broadcast: object, responses: object, *, routine: bool) -> _OpenRow:
-        row = self._new_row(MESSAGE, turn.step, turn.at_us, routine=routine, took=turn.took)
+        row = self._new_row(MESSAGE, turn.step, turn.at_us, routine=routine, message_kind=turn.input_kind)
         self._joinable[broadcast or responses] = row
         return row
 
     def _row_to_join(self, turn: Turn, sent: SentMessage, broadcast: object, responses: object) -> _OpenRow | None:
         """Join an existing row and return it, or return None if no row can take the message in causal order."""
-        last_place = self._row_of.get(turn.node, -1)
+        last_index = self._row_of.get(turn.node, -1)
         row = self._joinable_row(broadcast or responses, turn.at_us)
         if row is None:
             return None
         if broadcast is not None:
-            fits = last_place < row.place
+            fits = last_index < row.index
         else:
-            fits = last_place == row.place and self._row_of.get(sent.sender, -1) < row.place
+            fits = last_index == row.index and self._row_of.get(sent.sender, -1) < row.index
         if not fits:
             return None
         row.kind = GATHER if broadcast is None else FAN
         row.routine = row.routine and not _has_visible_effect(turn)
         row.join(turn.step)
         if turn.change("role") is not None:
-            for newer in self._rows[row.place + 1 - self._older_count :]:
+            for newer in self._rows[row.index + 1 - self._older_count :]:
                 newer.node_is_ahead(turn.node, turn.step)
         return row
 
     def _joinable_row(self, key: object, at_us: Micros) -> _OpenRow | None:
         row = self._joinable.get(key)
-        return None if row is None or row.place < self._older_count or at_us - row.at_us > ROW_SPAN_MAX_US else row
+        return None if row is None or row.index < self._older_count or at_us - row.at_us > ROW_SPAN_MAX_US else row
 
     # ---- losses, faults, processes ------------------------------------------------------------------------------
 
@@ -286,14 +294,14 @@ class Diagram:
         row = self._joinable_row(key, lost.at_us)
         if row is None:
             row = self._joinable[key] = self._new_row(
-                LOSS, lost.step, lost.at_us, routine=sent.kind in _ROUTINE, took=sent.kind
+                LOSS, lost.step, lost.at_us, routine=sent.kind in _ROUTINE, message_kind=sent.kind
             )
         else:
             row.join(lost.step)
         row.messages.append(lost.number)
         if sent.kind in _ROLE_THAT_AWAITS:
             # Keep later votes below this row: one of them may decide the election in place of the lost vote.
-            self._row_of[sent.receiver] = max(row.place, self._row_of.get(sent.receiver, 0))
+            self._row_of[sent.receiver] = max(row.index, self._row_of.get(sent.receiver, 0))
 
     def _add_event(self, external_event: ExternalEvent) -> None:
         """Add a fault or process event. Events of one step share a row, and so do consecutive first starts."""
@@ -301,13 +309,13 @@ class Diagram:
         if (
             row is None
             or row.kind != FAULT
-            or not (row.steps[0] == external_event.step or all(map(is_first_start, (*row.happenings, external_event))))
+            or not (row.steps[0] == external_event.step or all(map(is_first_start, (*row.events, external_event))))
         ):
             row = self._new_row(FAULT, external_event.step, external_event.event.at_us)
         row.join(external_event.step)
-        row.happenings.append(external_event)
+        row.events.append(external_event)
         if isinstance(external_event.event, ProcessChanged):
-            self._row_of[external_event.event.node] = row.place
+            self._row_of[external_event.event.node] = row.index
 
 
 def is_first_start(external_event: ExternalEvent) -> bool:
@@ -321,12 +329,12 @@ def is_first_start(external_event: ExternalEvent) -> bool:
 
 def is_violation_row(row: DiagramRow) -> bool:
     """Check whether a row shows an invariant violation."""
-    return any(isinstance(record.event, LightChanged) for record in row.happenings)
+    return any(isinstance(record.event, LightChanged) for record in row.events)
 
 
 def _has_visible_effect(turn: Turn) -> bool:
     """Check whether the node truncated its log or changed its role, term, vote or leader."""
-    return turn.cut is not None or not _NOTICEABLE_FIELDS.isdisjoint([changed.field for changed in turn.changed])
+    return turn.truncated is not None or not _NOTICEABLE_FIELDS.isdisjoint([changed.field for changed in turn.changed])
 
 
 def _is_rejection(sent: SentMessage) -> bool:
@@ -356,10 +364,10 @@ class _Folds:
     def add(self, row: _OpenRow) -> None:
         """Add the next row, which must be complete."""
         if row.routine:
-            self.wait(row.closed())
+            self.queue(row.to_row())
             return
         self._fold(quiet=row.at_us - self._previous_row_us > ROW_SPAN_MAX_US)
-        self._rows.append(row.closed())
+        self._rows.append(row.to_row())
         self._previous_row_us = row.at_us
 
     def rows_with(self, newest: Iterable[_OpenRow]) -> tuple[DiagramRow, ...]:
@@ -380,13 +388,13 @@ class _Folds:
             folds._fold(quiet=True)
         return tuple(folds._rows)
 
-    def wait(self, row: DiagramRow) -> None:
+    def queue(self, row: DiagramRow) -> None:
         """Queue a routine or gossip row for the next fold."""
         self._waiting.append(row)
-        if row.took != GOSSIP:
+        if row.message_kind != GOSSIP:
             self._routine.append(row)
             self._last = max(self._last, row.last)
-        self._kinds[row.took] += len(row.messages)
+        self._kinds[row.message_kind] += len(row.messages)
         self._lost += len(row.messages) * (row.kind == LOSS)
 
     def _fold(self, *, quiet: bool) -> None:
@@ -404,7 +412,7 @@ class _Folds:
             waiting = []
         elif routine:
             self._rows += routine
-            waiting = [row for row in waiting if row.took == GOSSIP]
+            waiting = [row for row in waiting if row.message_kind == GOSSIP]
         else:
             return
         self._waiting = []
@@ -413,11 +421,11 @@ class _Folds:
         self._lost = 0
         self._last = 0
         for row in waiting:
-            self.wait(row)
+            self.queue(row)
 
 
 def count_messages(row: DiagramRow) -> tuple[Counter[str], int]:
     """Return a row's message counts by kind, and the number of lost messages."""
     if row.kind == FOLD:
         return Counter(dict(row.kinds)), row.lost
-    return +Counter({row.took: row.count}), row.count * (row.kind == LOSS)
+    return +Counter({row.message_kind: row.count}), row.count * (row.kind == LOSS)

@@ -59,7 +59,7 @@ def entries_held_at(trace: RunTrace, node: NodeId, index: int, until: int) -> li
 
 def first_step_with_entry(trace: RunTrace, node: NodeId, index: int) -> int | None:
     """Return the first step at which the log of `node` reaches `index`, or None if it never does."""
-    turns = trace.changes_of(node, "last_index", trace.steps)
+    turns = trace.changes_of(node, "last_index", trace.last_step)
     return next(
         (turn.step for turn in turns if (change := turn.change("last_index")) and int(change.after or 0) >= index), None
     )
@@ -96,7 +96,7 @@ def configuration_of_commit(trace: RunTrace, turn: Turn) -> LeaderConfiguration 
 
 def current_configuration(trace: RunTrace, node: NodeId, until: int) -> LeaderConfiguration | None:
     """Return the last configuration of the newest leader whose term `node` has reached, or None if it is unknown."""
-    term = trace.number(node, "term", until)
+    term = trace.int_value(node, "term", until)
     reports = [
         (turn, report) for turn in trace.reconfigurations if turn.step <= until for report in _configurations(turn)
     ]

@@ -62,7 +62,7 @@ class LogReplay:
         if turn.node not in self._fields:
             self._fields[turn.node] = dict.fromkeys((*_LOG_FIELDS, "term"), 0)
         fields = self._fields[turn.node]
-        is_log_changed = turn.took in (START, RECORD) or (bool(turn.reports) and turn.cut is not None)
+        is_log_changed = turn.input_kind in (START, RECORD) or (bool(turn.reports) and turn.truncated is not None)
         for change in turn.changed:
             if change.field in fields and isinstance(change.after, int):
                 fields[change.field] = change.after
@@ -95,13 +95,15 @@ def _runs_after(
     last_index = fields["last_index"]
     last_term = fields["last_term"]
     node_states = logs.get(turn.node, [])
-    if turn.took in (START, RECORD):
-        return _runs_ending_with(node_states, last_index, last_term), EntrySource.DISK if turn.took == START else None
+    if turn.input_kind in (START, RECORD):
+        return _runs_ending_with(
+            node_states, last_index, last_term
+        ), EntrySource.DISK if turn.input_kind == START else None
     if (snapshot := _installed(turn)) is not None:
         return _runs_ending_with(logs.get(snapshot.leader, []), snapshot.index, snapshot.term), EntrySource.SNAPSHOT
     before = node_states[-1] if node_states else EMPTY_LOG
-    kept = before.last_index if turn.cut is None else turn.cut[0] - 1
-    runs = before.runs if turn.cut is None else _prefix(before.runs, kept)
+    kept = before.last_index if turn.truncated is None else turn.truncated[0] - 1
+    runs = before.runs if turn.truncated is None else _prefix(before.runs, kept)
     if last_index <= kept:
         return runs, None
     message = turn.input.message if isinstance(turn.input, FromPeer) else None

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from itertools import groupby
 from typing import Final
 
-from cluster.causes.descriptions import describe_effects, describe_happening, describe_loss, message_content
+from cluster.causes.descriptions import describe_effects, describe_external_event, describe_loss, message_content
 from cluster.causes.export import Export
 from cluster.causes.trace import RunTrace
 from cluster.core.types import NodeId, sorted_by_number
@@ -46,7 +46,7 @@ def export_mermaid(trace: RunTrace, first: int, last: int) -> Export:
 def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
     """Return the nodes at either end of an arrow, including lost messages, or all nodes if there are no arrows."""
     turns = [turn for turn in trace.turns if first <= turn.step <= last]
-    drawn = [turn for turn in turns if _describe_changes(turn) or (turn.sender and turn.took not in _ROUTINE)]
+    drawn = [turn for turn in turns if _describe_changes(turn) or (turn.sender and turn.input_kind not in _ROUTINE)]
     active = {node for turn in drawn for node in (turn.node, turn.sender) if node}
     receivers = {sent.receiver for turn in turns for sent in turn.sent if sent.kind not in _ROUTINE}
     return sorted_by_number(active | receivers or {turn.node for turn in trace.turns})
@@ -55,7 +55,7 @@ def _participants(trace: RunTrace, first: int, last: int) -> list[NodeId]:
 def _lines(trace: RunTrace, all_nodes: str, first: int, last: int) -> Iterator[tuple[int, str]]:
     omitted = 0  # omitted messages that no note has counted yet
     for step, item in _in_order(trace, first, last):
-        if isinstance(item, Turn) and item.took in _ROUTINE and not _describe_changes(item):
+        if isinstance(item, Turn) and item.input_kind in _ROUTINE and not _describe_changes(item):
             omitted += 1
             continue
         texts = (
@@ -86,7 +86,7 @@ def _in_order(trace: RunTrace, first: int, last: int) -> list[tuple[int, Turn | 
 def _event_key(record: ExternalEvent) -> tuple[int, str]:
     """Return a grouping key that is equal for processes with the same state change in the same step."""
     event = record.event
-    return record.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_happening(
+    return record.step, f"{event.state}: {event.why}" if isinstance(event, ProcessChanged) else describe_external_event(
         record
     )
 
@@ -94,7 +94,7 @@ def _event_key(record: ExternalEvent) -> tuple[int, str]:
 def _describe_events(group: list[ExternalEvent]) -> str:
     nodes = [record.event.node for record in group if isinstance(record.event, ProcessChanged)]
     if len(nodes) <= 1:
-        return describe_happening(group[0])
+        return describe_external_event(group[0])
     subject = ", ".join(nodes) if len(nodes) <= _NAMED_UP_TO else f"{len(nodes)} nodes"
     return f"{subject} are {_event_key(group[0])[1]}"
 
@@ -116,7 +116,7 @@ def _lines_of_turn(trace: RunTrace, turn: Turn) -> Iterator[str]:
 
 def _describe_changes(turn: Turn) -> str:
     """Describe the effects if the node changed its role or leader or truncated its log. Otherwise return ""."""
-    changed = turn.change("role") is not None or turn.change("leader") is not None or turn.cut is not None
+    changed = turn.change("role") is not None or turn.change("leader") is not None or turn.truncated is not None
     return describe_effects(turn) if changed else ""
 
 

@@ -1,7 +1,7 @@
 """Converts single trace records (turns, messages, losses, faults and gaps) to claims.
 
 A claim is one checkable statement of a `why` answer (see `claims`). A turn is one node's handling of one input, and
-`Turn.took` is the kind of that input. A gap is a period that is missing from a node's trace.
+`Turn.input_kind` is the kind of that input. A gap is a period that is missing from a node's trace.
 """
 
 from __future__ import annotations
@@ -82,7 +82,9 @@ def sent_claims(turn: Turn) -> list[claims.MessagesSent]:
         if sent.kind != GOSSIP:
             summary = summarize(sent)
             groups.setdefault(replace(summary, id=0, receiver=""), []).append(summary)
-    return [claims.MessagesSent(turn.step, tuple(group), after_write=turn.took == DISK) for group in groups.values()]
+    return [
+        claims.MessagesSent(turn.step, tuple(group), after_write=turn.input_kind == DISK) for group in groups.values()
+    ]
 
 
 def responsible_fault(trace: RunTrace, lost: LostMessage) -> int:
@@ -143,7 +145,7 @@ def is_election_timeout(turn: Turn) -> bool:
     role = turn.change("role")
     timer = turn.change("election_due_us")
     return (
-        turn.took == TIMER
+        turn.input_kind == TIMER
         and timer is not None
         and timer.before is not None
         and (role is None or role.before != "leader")
@@ -155,7 +157,7 @@ def effects_of(turn: Turn) -> Effects:
 
     START (a process starts) and RECORD (tracing starts) turns have no effects: they only report the existing state.
     """
-    if turn.took in (START, RECORD):
+    if turn.input_kind in (START, RECORD):
         return Effects()
     leader = turn.change("leader")
     commit = turn.change("commit")
@@ -167,7 +169,7 @@ def effects_of(turn: Turn) -> Effects:
         role=_role_change(turn),
         follows=follows,
         votes=tuple([claims.VoteCast(vote.candidate, vote.pre, vote.granted, vote.cause) for vote in votes]),
-        truncated=turn.cut,
+        truncated=turn.truncated,
         commit=commit.after if commit is not None and isinstance(commit.after, int) else None,
     )
 
@@ -184,12 +186,12 @@ def _role_change(turn: Turn) -> claims.RoleChange | None:
 
 def input_of(turn: Turn, sent: SentMessage | None) -> claims.Input:
     """Describe the input of a turn. `sent` is the message that it received, if the trace contains the sending."""
-    if turn.took == START:
+    if turn.input_kind == START:
         return claims.StartInput()
     match turn.input:
         case FromPeer() | FromGossip():
             summary = _summarize(
-                0 if sent is None else sent.number, turn.took, turn.sender, turn.node, turn.input.message
+                0 if sent is None else sent.number, turn.input_kind, turn.sender, turn.node, turn.input.message
             )
             responses = (outgoing.message for outgoing in turn.sent if outgoing.receiver == turn.sender)
             return MessageInput(
@@ -237,7 +239,7 @@ def _earlier_copy(trace: RunTrace, turn: Turn, sent: SentMessage) -> int:
 
 def claim_of_turn(trace: RunTrace, turn: Turn) -> Claim:
     """Return the claim for a turn. A RECORD turn (tracing starts) has no input, so report the gap before it."""
-    if turn.took != RECORD:
+    if turn.input_kind != RECORD:
         return describe_handled(trace, turn)
     return gap_claim(trace.gap_before(turn), turn.step)
 
@@ -259,23 +261,23 @@ def node_status(trace: RunTrace, node: NodeId, step: int) -> claims.NodeStatus |
         return gap_claim(gap, step)
     vote = trace.value(node, "vote", step)
     leader = trace.value(node, "leader", step)
-    process = trace.process(node, step)
+    process = trace.process_state(node, step)
     return claims.NodeStatus(
         step=step,
         node=node,
         process="up" if process == "starting" else process,
         role=str(trace.value(node, "role", step)),
-        term=trace.number(node, "term", step),
+        term=trace.int_value(node, "term", step),
         vote=vote if isinstance(vote, str) else None,
         leader=leader if isinstance(leader, str) else None,
-        last_index=trace.number(node, "last_index", step),
-        last_term=trace.number(node, "last_term", step),
-        durable_index=trace.number(node, "durable_index", step),
-        commit=trace.number(node, "commit", step),
+        last_index=trace.int_value(node, "last_index", step),
+        last_term=trace.int_value(node, "last_term", step),
+        durable_index=trace.int_value(node, "durable_index", step),
+        commit=trace.int_value(node, "commit", step),
     )
 
 
-def claim_of_happening(external_event: ExternalEvent) -> Claim:
+def claim_of_external_event(external_event: ExternalEvent) -> Claim:
     """Return the claim for an external event: a fault, a process state change or an invariant violation."""
     event = external_event.event
     if isinstance(event, FaultBegan):

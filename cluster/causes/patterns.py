@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 
 from cluster.causes.claims import MessageLost
-from cluster.causes.descriptions import describe_happening, describe_turn
+from cluster.causes.descriptions import describe_external_event, describe_turn
 from cluster.causes.observations import operation_of, requests_of, responsible_fault, summarize
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
@@ -90,10 +90,10 @@ class Pattern(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Hit(msgspec.Struct, frozen=True):
-    """A match at `step`. `stand` is the step at which the debugger stops: one earlier for an input."""
+    """A match at `step`. `stop_step` is the step at which the debugger stops: one earlier for an input."""
 
     step: int
-    stand: int
+    stop_step: int = msgspec.field(name="stand")
     text: str
     message: int = 0
 
@@ -109,7 +109,7 @@ def find_hits(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
             if record.step > after and _matches_external_event(record, pattern)
         )
     else:
-        for turn in trace.since(after):
+        for turn in trace.turns_after(after):
             if _matches_turn(trace, turn, pattern):
                 yield _hit_of_turn(trace, turn, before=pattern.what in _INPUT_OF_EVENT)
 
@@ -120,7 +120,7 @@ def matching_turn(trace: RunTrace, pattern: Pattern, hit: Hit) -> Turn | None:
         return trace.handler_of(hit.message)
     if pattern.what in ("fault", *_PROCESS_STATE_OF_EVENT):
         return None
-    return next(turn for turn in reversed(trace.at(hit.step)) if _matches_turn(trace, turn, pattern))
+    return next(turn for turn in reversed(trace.turns_at(hit.step)) if _matches_turn(trace, turn, pattern))
 
 
 def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
@@ -131,7 +131,7 @@ def _matches_turn(trace: RunTrace, turn: Turn, pattern: Pattern) -> bool:
 
 
 def _hits_of_received(trace: RunTrace, pattern: Pattern, after: int) -> Iterator[Hit]:
-    for turn in trace.since(after):
+    for turn in trace.turns_after(after):
         delivery = trace.message(turn.trigger) if turn.sender else None
         if delivery is not None and _matches_message(trace, delivery.sent, pattern):
             yield _hit_of_turn(trace, turn, before=True)
@@ -180,11 +180,11 @@ def matches_event(turn: Turn, pattern: Pattern) -> bool:
     what = pattern.what
     value = pattern.value
     if what in _INPUT_OF_EVENT:
-        return turn.took == _INPUT_OF_EVENT[what] and (
+        return turn.input_kind == _INPUT_OF_EVENT[what] and (
             what not in _OPERATIONS or _has_request(turn, _OPERATIONS[what], value)
         )
     if what == "cut":
-        return turn.cut is not None
+        return turn.truncated is not None
     if what in ("vote", "refused"):
         granted = what == "vote"
         return any(
@@ -231,4 +231,4 @@ def _matches_external_event(external_event: ExternalEvent, pattern: Pattern) -> 
 
 
 def _hit_of_external_event(external_event: ExternalEvent) -> Hit:
-    return Hit(external_event.step, external_event.step, describe_happening(external_event))
+    return Hit(external_event.step, external_event.step, describe_external_event(external_event))

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from cluster.causes import claims
 from cluster.causes.claims import Claim
 from cluster.causes.commitment import why_committed
-from cluster.causes.observations import claim_of_happening, claim_of_turn, gap_claim, node_status, sent_claims
+from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, node_status, sent_claims
 from cluster.causes.patterns import BECOMES, Hit, Pattern, find_hits, matching_turn
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import gap_claims, silent_peers
@@ -54,7 +54,7 @@ def _why_newest_hit(trace: RunTrace, pattern: Pattern, step: int) -> list[Claim]
         return why_message(trace, newest.message)
     turn = matching_turn(trace, pattern, newest)
     if turn is None:
-        return [claim_of_happening(external_event) for external_event in trace.events_at(newest.step)]
+        return [claim_of_external_event(external_event) for external_event in trace.events_at(newest.step)]
     if pattern.what == BECOMES:  # also explain why the node has not changed since
         return [*why_turn(trace, turn), *_silent_peers_of_leader(trace, turn.node, step)]
     return why_turn(trace, turn)
@@ -67,8 +67,8 @@ def why_hit(trace: RunTrace, hit: Hit) -> list[Claim]:
 
 def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
     """List everything that the trace contains for one step."""
-    events = [claim_of_happening(record) for record in trace.events_at(step)]
-    for turn in trace.at(step):
+    events = [claim_of_external_event(record) for record in trace.events_at(step)]
+    for turn in trace.turns_at(step):
         events += [claim_of_turn(trace, turn), *sent_claims(turn)]
     return [
         *events,
@@ -82,21 +82,21 @@ def claims_at_step(trace: RunTrace, step: int) -> list[Claim]:
 
 def writes_submitted_at(trace: RunTrace, step: int) -> list[Claim]:
     """List the disk writes submitted at `step` with their outcomes, to expose a node that acknowledges too early."""
-    return [_write_outcome(trace, turn) for turn in trace.at(step) if turn.writes]
+    return [_write_outcome(trace, turn) for turn in trace.turns_at(step) if turn.writes]
 
 
 def _write_outcome(trace: RunTrace, turn: Turn) -> Claim:
     token = turn.writes[-1]
     stops = (record for record in trace.events if record.step >= turn.step and isinstance(record.event, ProcessChanged))
     crashed = next((record.step for record in stops if _is_crash_after(trace, record, turn)), None)
-    later = trace.turns_of(turn.node, trace.steps if crashed is None else crashed)[trace.position(turn) + 1 :]
+    later = trace.turns_of(turn.node, trace.last_step if crashed is None else crashed)[trace.position(turn) + 1 :]
     # Writes complete in order, and one completion covers all earlier tokens of the same process.
     synced = next(
         (record.step for record in later if isinstance(record.input, Persisted) and record.input.token >= token), None
     )
-    gap = trace.gap(turn.node, turn.step, synced or crashed or trace.steps)
+    gap = trace.gap(turn.node, turn.step, synced or crashed or trace.last_step)
     if gap is not None:
-        return gap_claim(gap, trace.steps)
+        return gap_claim(gap, trace.last_step)
     return claims.WriteSubmitted(turn.step, turn.node, token, synced, crashed if synced is None else None)
 
 
@@ -104,7 +104,7 @@ def _is_crash_after(trace: RunTrace, external_event: ExternalEvent, turn: Turn) 
     event = external_event.event
     if not isinstance(event, ProcessChanged) or event.node != turn.node or event.state != "down":
         return False
-    return external_event.step > turn.step or trace.process(turn.node, turn.step) == "down"
+    return external_event.step > turn.step or trace.process_state(turn.node, turn.step) == "down"
 
 
 def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[Claim]:
@@ -114,8 +114,8 @@ def describe_nodes(trace: RunTrace, nodes: Sequence[NodeId], step: int) -> list[
         answer += _silent_peers_of_leader(trace, node, step)
     for node in nodes:
         process = _last_process_change(trace, node, step)
-        if process is not None and trace.process(node, step) != "up":
-            answer.append(claim_of_happening(process))
+        if process is not None and trace.process_state(node, step) != "up":
+            answer.append(claim_of_external_event(process))
     return shorten_chain(answer)
 
 
@@ -137,7 +137,7 @@ def _last_process_change(trace: RunTrace, node: NodeId, step: int) -> ExternalEv
 def resolve_targets(trace: RunTrace, targets: Sequence[str], nodes: Sequence[NodeId], step: int) -> list[NodeId]:
     """Resolve targets to nodes at `step`. `leader` is the leader with the highest term."""
     leading = [
-        (trace.number(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
+        (trace.int_value(node, "term", step), node) for node in nodes if trace.value(node, "role", step) == "leader"
     ]
     leader = max(leading, key=lambda record: record[0])[1] if leading else ""
     names = {"leader": [leader], "followers": [node for node in nodes if node != leader]}

@@ -56,7 +56,7 @@ def _events(trace: RunTrace, first: int, last: int) -> Iterator[tuple[str, NodeI
 
 def _is_shown(turn: Turn) -> bool:
     """Check whether the node received or sent a Raft message, or changed its role."""
-    received = bool(turn.sender) and turn.took != GOSSIP
+    received = bool(turn.sender) and turn.input_kind != GOSSIP
     return received or any(message.kind != GOSSIP for message in turn.sent) or turn.change("role") is not None
 
 

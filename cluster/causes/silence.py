@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim, Losses
-from cluster.causes.observations import claim_of_happening, claim_of_turn, effects_of, gap_claim, group_losses
+from cluster.causes.observations import claim_of_external_event, claim_of_turn, effects_of, gap_claim, group_losses
 from cluster.causes.trace import Gap, RunTrace, TracedMessage
 from cluster.core.types import MS, Micros, NodeId, sorted_by_number
 from cluster.telemetry.events import FaultBegan, FaultEnded, ProcessChanged
@@ -98,7 +98,7 @@ def silent_peers(trace: RunTrace, until: Turn, elected: Turn | Gap | None) -> It
     faults: set[int] = set()
     late = False
     for peer in sorted_by_number(peers):
-        last_received = next((turn for turn in turns if turn.sender == peer and turn.took != GOSSIP), None)
+        last_received = next((turn for turn in turns if turn.sender == peer and turn.input_kind != GOSSIP), None)
         if last_received is None:
             yield from gap_claims(trace, (leader,), since, until.step)
             continue
@@ -168,7 +168,7 @@ def active_faults(
             if active or event.id in faults:
                 yield claims.FaultStarted(record.step, event.id, event.text, ended.get(event.id))
         elif isinstance(event, ProcessChanged) and event.node in nodes and event.state != "up" and record.step >= since:
-            yield claim_of_happening(record)
+            yield claim_of_external_event(record)
 
 
 def _raft_messages_between(

@@ -35,10 +35,10 @@ _step = attrgetter("step")
 
 
 class TracedMessage(msgspec.Struct, frozen=True, gc=False):
-    """A message with the turn that received it (`taken`), or its loss. With neither, it is in flight or queued."""
+    """A message with the turn that received it (`received`), or its loss. With neither, it is in flight or queued."""
 
     sent: SentMessage
-    taken: Turn | None
+    received: Turn | None
     lost: LostMessage | None
 
 
@@ -113,15 +113,15 @@ class RunTrace:
         """End the node's gap at a START or RECORD turn, which can itself reveal that earlier records are missing."""
         node = turn.node
         is_first = node not in self._turns_of_node
-        if turn.took == RECORD or (is_first and turn.change("term") is not None):
+        if turn.input_kind == RECORD or (is_first and turn.change("term") is not None):
             self._open_gap(TraceInterrupted(turn.step, node, GapCause.TRACING_OFF))
-        self._began_mid_run |= is_first and turn.took == RECORD
+        self._began_mid_run |= is_first and turn.input_kind == RECORD
         gaps = self._gaps.get(node)
         if gaps and gaps[-1].until is None:
             gaps[-1] = msgspec.structs.replace(gaps[-1], until=turn.step)
 
     def _add_turn(self, turn: Turn) -> None:
-        if turn.took in (START, RECORD):
+        if turn.input_kind in (START, RECORD):
             self._close_gap(turn)
         if turn.reports and any(isinstance(report, MembershipChanged) for report in turn.reports):
             self.reconfigurations.append(turn)
@@ -145,7 +145,7 @@ class RunTrace:
         """Return a new trace that begins with each node's state at `step` and contains all later records."""
         trimmed = RunTrace()
         for node in nodes:
-            trimmed._processes[node] = [(step, self.process(node, step))]
+            trimmed._processes[node] = [(step, self.process_state(node, step))]
             values = [self.value(node, field, step) for field in FIELDS]
             changed = tuple(
                 [FieldChange(*each) for each in zip(FIELDS, NEW_NODE, values, strict=True) if each[1] != each[2]]
@@ -159,7 +159,7 @@ class RunTrace:
         records: list[Turn | TraceInterrupted] = [
             interruption for interruption in self._interruptions if interruption.step > step
         ]
-        for record in sorted([*records, *self.since(step)], key=_step):
+        for record in sorted([*records, *self.turns_after(step)], key=_step):
             trimmed.add(record)
         for external_event in self.events:
             if external_event.step > step:
@@ -179,15 +179,15 @@ class RunTrace:
     # ---- steps and turns ----------------------------------------------------------------------------------------
 
     @property
-    def steps(self) -> int:
+    def last_step(self) -> int:
         """The last step with a node input, fault, process change or violation."""
         return max(_last_step(self.turns), _last_step(self.events))
 
-    def at(self, step: int) -> Sequence[Turn]:
+    def turns_at(self, step: int) -> Sequence[Turn]:
         """Return the turns of one step. There are none if it only involved a client, a disk or a lost message."""
         return self.turns[bisect_left(self.turns, step, key=_step) : bisect_right(self.turns, step, key=_step)]
 
-    def since(self, step: int) -> Sequence[Turn]:
+    def turns_after(self, step: int) -> Sequence[Turn]:
         """Return all turns after `step`."""
         return self.turns[bisect_right(self.turns, step, key=_step) :]
 
@@ -206,7 +206,7 @@ class RunTrace:
         """The nodes that have handled at least one input."""
         return self._turns_of_node.keys()
 
-    def process(self, node: NodeId, until: int) -> str:
+    def process_state(self, node: NodeId, until: int) -> str:
         """Return a process's state after step `until`: "up", "paused", "down", or "starting" before any event."""
         states = self._processes.get(node, [])
         position = bisect_right(states, until, key=itemgetter(0))
@@ -255,11 +255,11 @@ class RunTrace:
     def outcome(self, message: TracedMessage, until: int) -> Turn | LostMessage | Gap | None:
         """Return a message's fate by step `until`: its reception, its loss, a gap that hides it, or None."""
         sent = message.sent
-        if message.taken is not None:
-            return message.taken if message.taken.step <= until else None
+        if message.received is not None:
+            return message.received if message.received.step <= until else None
         lost = message.lost
         # When a process exits, all messages not known to be received count as lost. It may have received them in a gap.
-        is_inferred = lost is not None and lost.why == "down" and self.process(sent.receiver, sent.step) != "down"
+        is_inferred = lost is not None and lost.why == "down" and self.process_state(sent.receiver, sent.step) != "down"
         if lost is None or is_inferred:
             end = until if lost is None else min(until, lost.step)
             gap = self.gap(sent.receiver, sent.step, end) or self.gap(sent.sender, sent.step, end)
@@ -309,7 +309,7 @@ class RunTrace:
     def change_before(self, turn: Turn, field: str) -> Turn | Gap | None:
         """Return the last change of `field` before `turn`, a gap that may hide it, or None if it never changed."""
         found = self._recorded_change_before(turn, field)
-        if found is not None and found.took == RECORD:
+        if found is not None and found.input_kind == RECORD:
             return self.gap(turn.node, found.step, turn.step) or self.gap_before(found)
         return self.gap(turn.node, 0 if found is None else found.step, turn.step) or found
 
@@ -317,11 +317,11 @@ class RunTrace:
         """Return the value that a field had when `turn` began."""
         return _value_set_by(self._recorded_change_before(turn, field), field)
 
-    def number(self, node: NodeId, field: str, until: int) -> int:
+    def int_value(self, node: NodeId, field: str, until: int) -> int:
         """Return the value of a numeric field after step `until`."""
         return int(self.value(node, field, until) or 0)
 
-    def changes(self, field: str) -> list[Turn]:
+    def changes_on_all_nodes(self, field: str) -> list[Turn]:
         """Return the turns of all nodes that changed `field`, in no particular order."""
         return [turn for (_, changed), turns in self._changes.items() if changed == field for turn in turns]
 

@@ -55,7 +55,7 @@ def _requests(trace: RunTrace, detail: ViolationDetail, step: int) -> Iterator[C
     """List the newest write of each value and the newest read at each node that the violation names, newest first."""
     values = set(detail.values)
     readers = set(detail.nodes)
-    for turn in reversed([turn for turn in trace.turns if turn.took == REQUEST and turn.step <= step]):
+    for turn in reversed([turn for turn in trace.turns if turn.input_kind == REQUEST and turn.step <= step]):
         for operation in map(operation_of, requests_of(turn)):
             if isinstance(operation, Put | Cas) and operation.key == detail.key and operation.value in values:
                 values.remove(operation.value)

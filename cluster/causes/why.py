@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from cluster.causes import claims
 from cluster.causes.claims import Claim, Effects
 from cluster.causes.observations import (
-    claim_of_happening,
+    claim_of_external_event,
     claim_of_turn,
     describe_handled,
     effects_of,
@@ -59,7 +59,7 @@ def _causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
     while isinstance(current, Turn):
         yield claim_of_turn(trace, current)
         role = effects_of(current).role
-        if current.took == RECORD:
+        if current.input_kind == RECORD:
             yield node_status(trace, current.node, current.step)
             return
         if (gap := trace.gap_at(current.node, current.step)) is not None:
@@ -68,7 +68,7 @@ def _causes_back(trace: RunTrace, turn: Turn) -> Iterator[Claim]:
             began = None if current.change("term") is not None else trace.change_before(current, "term")
             yield from _earlier_votes(trace, current, began, pre=False)
             current = began
-        elif role is not None and current.took == PRE_VOTE_RESPONSE and role.after == "candidate":
+        elif role is not None and current.input_kind == PRE_VOTE_RESPONSE and role.after == "candidate":
             began = trace.change_before(current, "election_due_us")  # nothing resets the timer during a pre-vote
             yield from _earlier_votes(trace, current, began, pre=True)
             current = began
@@ -98,14 +98,14 @@ def _gap_that_hides_cause(trace: RunTrace, turn: Turn) -> Gap | None:
     """Find the gap that hides the origin of the handled message or write. Other inputs have no cause in the cluster."""
     if turn.sender:
         return trace.gap(turn.sender, 0, turn.step) or trace.gap(turn.node, 0, turn.step)
-    return trace.gap(turn.node, 0, turn.step) if turn.took == DISK else None
+    return trace.gap(turn.node, 0, turn.step) if turn.input_kind == DISK else None
 
 
 def turn_that_decided(trace: RunTrace, sent: SentMessage, sender: Turn) -> Turn:
     """Find the turn that decided to send a message. Votes and acknowledgements leave later, after a disk write."""
     if isinstance(sent.message, TimeoutNow):
         return _transfer_command(trace, sent, sender) or sender
-    if sender.took != DISK:
+    if sender.input_kind != DISK:
         return sender
     if isinstance(sent.message, RequestVoteResponse | AppendEntriesResponse):
         for turn in trace.turns_before(sender):
@@ -158,7 +158,7 @@ def _earlier_votes(trace: RunTrace, won: Turn, began: Turn | Gap | None, *, pre:
         if vote is None:
             continue
         if not vote.granted:
-            if vote.term >= trace.number(turn.node, "term", began.step):  # rejections from older terms are ignored
+            if vote.term >= trace.int_value(turn.node, "term", began.step):  # rejections from older terms are ignored
                 counted.pop(vote.voter, None)
             continue
         delivery = trace.message(turn.trigger)
@@ -189,7 +189,7 @@ def _why_timer_expired(trace: RunTrace, expired: Turn) -> Iterator[Claim]:
         return
     yield claims.TimerReset(reset.step, describe_handled(trace, reset), first.step, first.at_us - reset.at_us)
     awaited = trace.value(node, "leader", reset.step) or trace.value(node, "vote", reset.step)
-    if reset.took == TIMER:  # the node was leader and stepped down
+    if reset.input_kind == TIMER:  # the node was leader and stepped down
         yield from list(_causes_back(trace, reset))[1:]
     elif isinstance(awaited, str) and awaited != node:
         yield from why_nothing_received(trace, node, awaited, reset, first)
@@ -202,13 +202,13 @@ def message_outcome(trace: RunTrace, number: int) -> Claim:
     """Describe what happened to a traced message by the end of the trace."""
     delivery = trace.message(number)
     assert delivery is not None, "the caller knows the message"
-    outcome = trace.outcome(delivery, trace.steps)
+    outcome = trace.outcome(delivery, trace.last_step)
     if isinstance(outcome, Turn):
         return claim_of_turn(trace, outcome)
     if isinstance(outcome, Gap):
-        return gap_claim(outcome, trace.steps)
+        return gap_claim(outcome, trace.last_step)
     if outcome is None:
-        return claims.MessagePending(delivery.sent.step, summarize(delivery.sent), trace.steps)
+        return claims.MessagePending(delivery.sent.step, summarize(delivery.sent), trace.last_step)
     return claims.MessageLost(outcome.step, summarize(delivery.sent), outcome.why, responsible_fault(trace, outcome))
 
 
@@ -224,7 +224,7 @@ def why_message(trace: RunTrace, number: int) -> list[Claim]:
         if isinstance(outcome, claims.MessageLost)
         else ()
     )
-    sent = claims.MessagesSent(sender.step, (summarize(delivery.sent),), after_write=sender.took == DISK)
+    sent = claims.MessagesSent(sender.step, (summarize(delivery.sent),), after_write=sender.input_kind == DISK)
     return shorten_chain(
         [outcome, *faults, sent, *_causes_back(trace, turn_that_decided(trace, delivery.sent, sender))]
     )
@@ -232,13 +232,13 @@ def why_message(trace: RunTrace, number: int) -> list[Claim]:
 
 def why_step(trace: RunTrace, step: int) -> list[Claim]:
     """Explain the most significant event of a step."""
-    turns = sorted(trace.at(step), key=_significance)
+    turns = sorted(trace.turns_at(step), key=_significance)
     if turns:
         return why_turn(trace, turns[-1])
-    events = [claim_of_happening(external_event) for external_event in trace.events_at(step)]
+    events = [claim_of_external_event(external_event) for external_event in trace.events_at(step)]
     lost = [loss for loss in trace.losses if loss.step == step]
     return events or (why_message(trace, lost[0].number) if lost else [])
 
 
 def _significance(turn: Turn) -> tuple[bool, bool, bool]:
-    return turn.change("role") is not None, turn.cut is not None, effects_of(turn) != Effects()
+    return turn.change("role") is not None, turn.truncated is not None, effects_of(turn) != Effects()

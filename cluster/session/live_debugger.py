@@ -196,7 +196,7 @@ class LiveDebugger(ReadOnlyDebugger[RecordedRun]):
         return CANNOT_DELAY_TEXT if isinstance(request, debug_commands.DelayMessage) else CANNOT_GO_BACK_TEXT
 
     async def _go_to(self, request: debug_commands.GoTo) -> Answer:
-        position = request.place
+        position = request.position
         if position.pattern is not None:
             self._check_nodes((*position.pattern.of, *position.pattern.sender, *position.pattern.receiver))
             return await self._run_to_pattern(position.pattern)

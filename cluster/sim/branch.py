@@ -133,7 +133,7 @@ class Branch:
 
     def _has_outcome(self, number: int) -> bool:
         message = self.trace.message(number)
-        return self._stepped_run.world.order >= number if message is None else bool(message.taken or message.lost)
+        return self._stepped_run.world.order >= number if message is None else bool(message.received or message.lost)
 
     def hits(self, pattern: Pattern, after: int) -> Iterator[Hit]:
         """Yield the matches after step `after`, simulating further steps on demand."""

@@ -76,7 +76,7 @@ def _comparison_key(record: Record | None) -> object:
 
 def _next_election(run: Branch, step: int) -> Turn | None:
     """Return the first turn from `step` on in which a node becomes leader."""
-    roles = ((turn, turn.change("role")) for turn in run.trace.since(step - 1))
+    roles = ((turn, turn.change("role")) for turn in run.trace.turns_after(step - 1))
     return next((turn for turn, role in roles if role is not None and role.after == "leader"), None)
 
 
@@ -101,7 +101,7 @@ def _delay_text(other: Branch, base_turn: Turn | None, other_turn: Turn | None) 
 def _end_of_run_text(run: Branch) -> str:
     outcome = run.outcome()
     trace = run.trace
-    last = run.trace.steps
+    last = run.trace.last_step
     violation = outcome.violation
     leaders: list[NodeId] = [node for node in run.setup.members if trace.value(node, "role", last) == "leader"]
     leadership = (

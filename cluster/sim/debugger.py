@@ -88,7 +88,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
             request = msgspec.structs.replace(request, message=self._next_message())
         number = request.message
         message = self.run.trace.message(number)
-        end = None if message is None else message.taken or message.lost
+        end = None if message is None else message.received or message.lost
         if message is None or message.sent.step > self.step:
             self.run.find_message(number)
             known = self.run.trace.message(number)
@@ -96,7 +96,7 @@ class Debugger(ReadOnlyDebugger[Branch]):
                 raise UsageError(self._no_message_text(number))
             raise UsageError(f"m{number} is not sent until step {known.sent.step}: use 'to m{number}' first")
         if end is not None and end.step <= self.step:
-            outcome = "received" if message.taken is not None else "lost"
+            outcome = "received" if message.received is not None else "lost"
             raise UsageError(
                 f"m{number} was {outcome} at step {end.step}: use 'to m{number}' to go back to when it was in flight"
             )
@@ -108,13 +108,13 @@ class Debugger(ReadOnlyDebugger[Branch]):
         """Return the id of the selected message, or else of the message that the next step delivers."""
         if self._current_hit is not None and self._current_hit.message:
             number = self._current_hit.message
-            if any(turn.trigger == number for turn in self.run.trace.at(self.step)):
+            if any(turn.trigger == number for turn in self.run.trace.turns_at(self.step)):
                 self.step -= 1  # go back to before the delivery, where the message can still be dropped
             return number
         self.run.advance_to(self.step + 1)
-        numbers = [turn.trigger for turn in self.run.trace.at(self.step + 1) if turn.sender]
+        numbers = [turn.trigger for turn in self.run.trace.turns_at(self.step + 1) if turn.sender]
         if not numbers:
-            has_delivery = any(turn.sender for turn in self.run.trace.at(self.step))
+            has_delivery = any(turn.sender for turn in self.run.trace.turns_at(self.step))
             hint = f"; for the message of step {self.step}, use 'back' first" if has_delivery else ""
             raise UsageError(
                 f"step {self.step + 1} delivers no message: name one, such as m906, or use 'to RequestVote'{hint}"

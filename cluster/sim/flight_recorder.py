@@ -163,7 +163,7 @@ class _FlightRecorder:
 def _note_of(step: _NodeStep) -> Note:
     turn = step.turn
     sent = [(message.receiver, message.message) for message in turn.sent]
-    handled_input = START if turn.took == START else turn.input
+    handled_input = START if turn.input_kind == START else turn.input
     return turn_note(
         turn.at_us, turn.at_us, handled_input, step.fields if turn.changed else (), sent, turn.writes, turn.reports
     )

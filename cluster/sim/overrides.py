@@ -30,15 +30,15 @@ _OVERRIDE = re.compile(r"before ([1-9][0-9]{0,11}) (.+)\Z")
 
 
 class Override(msgspec.Struct, frozen=True):
-    """An action (`deed`) to apply immediately before step `before`."""
+    """An action to apply immediately before step `before`."""
 
     before: int
-    deed: StepAction
+    action: StepAction
 
 
 def format_override(override: Override) -> str:
     """Format an override as a line of `Setup.overrides`."""
-    return f"before {override.before} {_step_action_text(override.deed)}"
+    return f"before {override.before} {_step_action_text(override.action)}"
 
 
 def _step_action_text(action: StepAction) -> str:

@@ -99,7 +99,7 @@ class SteppedRun:
         while overrides and overrides[0].before == world.steps + 1:
             if world.turn_recorder is not None:
                 world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
-            apply_step_action(world, overrides.popleft().deed)
+            apply_step_action(world, overrides.popleft().action)
         return overrides[0].before - world.steps - 1 if overrides else STEPS_MAX
 
     def _end_run(self) -> None:

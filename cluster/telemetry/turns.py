@@ -169,7 +169,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     """The handling of one input by one node. A step usually has at most one turn; a resumed node may have several.
 
     Attributes:
-        took: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
+        input_kind: The input kind: one of `MESSAGE_KINDS`, or `START`, `TIMER`, `DISK` and so on.
         trigger: The number of the input.
         writes: The tokens of the disk writes that it issued. `Persisted` returns the last completed one.
         reports: The Raft events that it emitted.
@@ -178,7 +178,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
     step: int
     at_us: Micros
     node: NodeId
-    took: str
+    input_kind: str
     trigger: int
     input: ReplicaInput
     changed: tuple[FieldChange, ...]
@@ -201,7 +201,7 @@ class Turn(msgspec.Struct, frozen=True, gc=False):
         return "; ".join([report.why for report in self.reports if isinstance(report, RoleChanged)])
 
     @property
-    def cut(self) -> tuple[int, int] | None:
+    def truncated(self) -> tuple[int, int] | None:
         """The first and last index of the conflicting entries that the turn truncated, if any."""
         return next(
             ((report.from_index, report.to_index) for report in self.reports if isinstance(report, Truncated)), None

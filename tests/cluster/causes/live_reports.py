@@ -15,28 +15,28 @@ from cluster.telemetry.turns import FIELDS, START, LostMessage, Turn
 START_US: Micros = 5_000_000
 
 
-def events(story: RunTrace) -> list[FaultBegan | FaultEnded | ProcessChanged]:
-    return [replace(one.event, at_us=START_US + one.event.at_us) for one in story.events]
+def events(trace: RunTrace) -> list[FaultBegan | FaultEnded | ProcessChanged]:
+    return [replace(one.event, at_us=START_US + one.event.at_us) for one in trace.events]
 
 
-def reports(story: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
+def reports(trace: RunTrace, nodes: tuple[NodeId, ...]) -> Iterator[tuple[NodeId, bytes]]:
     """Yield the encoded turn reports node by node, then the loss reports."""
     for node in nodes:
-        yield node, encode_turn_reports([note_of(turn, story) for turn in story.turns if turn.node == node])
-    for lost in story.losses:
-        report = _loss(lost, story)
+        yield node, encode_turn_reports([note_of(turn, trace) for turn in trace.turns if turn.node == node])
+    for lost in trace.losses:
+        report = _loss(lost, trace)
         yield report.sender, encode_turn_reports([report])
 
 
-def note_of(turn: Turn, story: RunTrace) -> Note:
-    fields = tuple(story.value(turn.node, field, turn.step) for field in FIELDS) if turn.changed else ()
+def note_of(turn: Turn, trace: RunTrace) -> Note:
+    fields = tuple(trace.value(turn.node, field, turn.step) for field in FIELDS) if turn.changed else ()
     sent = [(sent.receiver, sent.message) for sent in turn.sent]
-    taken = START if turn.took == START else turn.input
+    taken = START if turn.input_kind == START else turn.input
     return turn_note(START_US + turn.at_us, turn.at_us, taken, fields, sent, turn.writes, turn.reports)
 
 
-def _loss(lost: LostMessage, story: RunTrace) -> LossReport:
-    letter = story.message(lost.number)
+def _loss(lost: LostMessage, trace: RunTrace) -> LossReport:
+    letter = trace.message(lost.number)
     assert letter is not None
     sent = letter.sent
     return LossReport(START_US + lost.at_us, sent.sender, sent.receiver, lost.where, lost.why, lost.fault, sent.message)

@@ -41,20 +41,20 @@ class Tally:
 # ---- incomplete traces -----------------------------------------------------------------------------------------------
 
 
-def begun_mid_run(future, truth, rng):
+def begun_mid_run(branch, truth, rng):
     """Return a trace that begins at a random step, and the facts about it."""
     begin = rng.randrange(truth.steps // 8, truth.steps // 2)
-    return future.trace.trimmed_to(begin, future.nodes), Facts(
-        truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in future.nodes]
+    return branch.trace.trimmed_to(begin, branch.nodes), Facts(
+        truth, [(node, GapCause.BEFORE_TRACE, 0, begin) for node in branch.nodes]
     )
 
 
-def with_dropped_records(future, truth, rng):
+def with_dropped_records(branch, truth, rng):
     """Return a trace with a gap for each of three nodes, as the merger would report it, and the facts about it."""
-    whole = future.trace
+    whole = branch.trace
     replaced = {}  # id of a turn -> the records that take its place
     withheld = []
-    for node in rng.sample(future.nodes, min(3, len(future.nodes))):
+    for node in rng.sample(branch.nodes, min(3, len(branch.nodes))):
         first = rng.randrange(1, truth.steps)
         known = whole.turns_of(node, first - 1)
         missing = whole.turns_of(node, first + rng.randrange(50, 800))[len(known) :]
@@ -64,7 +64,7 @@ def with_dropped_records(future, truth, rng):
         replaced |= {id(turn): [] for turn in missing}
         replaced[id(missing[0])].append(TraceInterrupted(missing[0].step, node, GapCause.DROPPED))
         for turn in missing[-6:]:  # the first reports after a drop need not contain the node's state
-            if turn.step < last.step and not any(one.took == START for one in missing[-6:]):
+            if turn.step < last.step and not any(one.input_kind == START for one in missing[-6:]):
                 replaced[id(turn)].append(replace(turn, changed=()))
         states = [
             (name, whole.value(node, name, known[-1].step), whole.value(node, name, last.step)) for name in FIELDS
@@ -72,17 +72,17 @@ def with_dropped_records(future, truth, rng):
         changed = tuple(FieldChange(*state) for state in states if state[1] != state[2])
         replaced[id(last)].append(Turn(last.step, last.at_us, node, RECORD, 0, Tick(), changed, (), (), ()))
         withheld.append((node, GapCause.DROPPED, known[-1].step, last.step))
-    story = RunTrace()
+    trace = RunTrace()
     for turn in whole.turns:
         for record in replaced.get(id(turn), [turn]):
-            story.add(record)
-    for happening in whole.events:
-        story.add(happening)
+            trace.add(record)
+    for event in whole.events:
+        trace.add(event)
     for lost in whole.losses:
-        message = story.message(lost.number)
-        if message is not None and story.gap_at(getattr(message.sent, lost.where), lost.step) is None:
-            story.add(lost)
-    return story, Facts(truth, withheld)
+        message = trace.message(lost.number)
+        if message is not None and trace.gap_at(getattr(message.sent, lost.where), lost.step) is None:
+            trace.add(lost)
+    return trace, Facts(truth, withheld)
 
 
 # ---- questions -------------------------------------------------------------------------------------------------------
@@ -269,21 +269,21 @@ def check_claims(answer, step, facts, tally, examples):
 def check_run(setup, count, tally):
     """Check `count` answers about a run: half of them from its complete trace, the others from two incomplete ones."""
     rng = random.Random(setup.seed)
-    future = Branch("a", setup)
-    future.finish()
+    branch = Branch("a", setup)
+    branch.finish()
     truth = GroundTruth(setup)
-    assert truth.steps == future.steps_available
+    assert truth.steps == branch.steps_available
     hard = hard_questions(truth)
     messages = list(truth.messages) or [1]  # a single node sends none
     examples = defaultdict(list)
     traces = [
-        (future.trace, Facts(truth), count - 2 * (count // 4)),
-        (*begun_mid_run(future, truth, rng), count // 4),
-        (*with_dropped_records(future, truth, rng), count // 4),
+        (branch.trace, Facts(truth), count - 2 * (count // 4)),
+        (*begun_mid_run(branch, truth, rng), count // 4),
+        (*with_dropped_records(branch, truth, rng), count // 4),
     ]
-    for story, facts, wanted in traces:
-        run = copy.copy(future)
-        run.trace = story
+    for trace, facts, wanted in traces:
+        run = copy.copy(branch)
+        run.trace = trace
         reader = ReadOnlyDebugger(run, lambda name, data: None)
         pending = fixed_questions(truth)
         while wanted:
@@ -292,17 +292,17 @@ def check_run(setup, count, tally):
                 wanted -= _check_answer(reader, step, line, facts, tally, examples)
                 if rng.random() < 0.1:  # the claims behind `to`, `blame` and `show`
                     described = [
-                        *claims_at_step(story, step),
-                        *writes_submitted_at(story, step),
-                        *describe_nodes(story, run.nodes, step),
+                        *claims_at_step(trace, step),
+                        *writes_submitted_at(trace, step),
+                        *describe_nodes(trace, run.nodes, step),
                     ]
                     check_claims(described, step, facts, tally, examples)
             except FalseClaim as error:
                 raise FalseClaim(f"{setup}, withheld {facts.withheld}: '{line}' at step {step}: {error}") from None
         for step in writes_before_restarts(truth):
-            check_claims(writes_submitted_at(story, step), step, facts, tally, examples)
-        for step, law in list_violations(story):  # how a recording, which has no witness, explains the violation
-            check_claims(explain_violation(story, law, step, run.nodes, run.mistakes), step, facts, tally, examples)
+            check_claims(writes_submitted_at(trace, step), step, facts, tally, examples)
+        for step, law in list_violations(trace):  # how a recording, which has no witness, explains the violation
+            check_claims(explain_violation(trace, law, step, run.nodes, run.mistakes), step, facts, tally, examples)
     for kind, found in examples.items():
         tally.examples[kind] += rng.sample(found, min(len(found), EXAMPLES_MAX))
 

@@ -18,13 +18,13 @@ PARTITIONED = Setup(
 
 @cache
 def traced_run(setup: Setup) -> tuple[RunTrace, SteppedRun]:
-    story = RunTrace()
-    course = SteppedRun(setup, turn_recorder=TurnRecorder(story.add))
+    trace = RunTrace()
+    course = SteppedRun(setup, turn_recorder=TurnRecorder(trace.add))
     while not course.over:
         course.advance(10_000)
-    return story, course
+    return trace, course
 
 
-def election_wins(story: RunTrace) -> list[Turn]:
+def election_wins(trace: RunTrace) -> list[Turn]:
     """Return the turns in which a node became leader."""
-    return [turn for turn in story.turns if (role := turn.change("role")) is not None and role.after == "leader"]
+    return [turn for turn in trace.turns if (role := turn.change("role")) is not None and role.after == "leader"]

@@ -197,8 +197,8 @@ def test_every_false_quorum_count_is_caught(sample):
 
 @pytest.mark.exhaustive
 def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
-    def newest_configuration(story, turn):
-        return entries.current_configuration(story, turn.node, story.steps)
+    def newest_configuration(trace, turn):
+        return entries.current_configuration(trace, turn.node, trace.last_step)
 
     monkeypatch.setattr(commitment, "configuration_of_commit", newest_configuration)
     with pytest.raises(FalseClaim, match=r"the configuration is|the leader is"):
@@ -207,7 +207,7 @@ def test_counting_in_the_newest_configuration_is_caught(monkeypatch):
 
 @pytest.mark.exhaustive
 def test_reporting_a_rejected_append_as_accepted_is_caught(monkeypatch):
-    def accepted(story, turn, index, term):
+    def accepted(trace, turn, index, term):
         return claims.EntryReplicated(turn.step, turn.node, index, term, turn.trigger, None, turn.step)
 
     monkeypatch.setattr(commitment, "_refusal", accepted)

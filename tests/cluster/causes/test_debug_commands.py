@@ -140,9 +140,9 @@ def test_invalid_command_is_reported_with_its_column(line: str, said: str) -> No
 
 
 def test_request_pattern_matches_a_key_without_its_prefix() -> None:
-    story = traced_run(PARTITIONED)[0]
+    trace = traced_run(PARTITIONED)[0]
     every, of_key, of_node = (
-        list(find_hits(story, asked.pattern, 0))
+        list(find_hits(trace, asked.pattern, 0))
         for asked in map(parse_command, ("find get", "find get k0", "find n1 get k0"))
         if isinstance(asked, Find)
     )
@@ -189,7 +189,7 @@ def test_pattern_alias_matches_like_the_standard_word(standard: str, alias: str)
 def test_partition_pattern_matches_only_partitions() -> None:
     faults = ("latency n1 5ms", "partition n1 | rest", "crash n2", "isolate n3", "partition ring")
     schedule = tuple(f"at 0.{number + 3} {fault} for 50ms" for number, fault in enumerate(faults))
-    story = traced_run(replace(PARTITIONED, schedule=schedule))[0]
-    every = list(find_hits(story, parse_pattern_line("fault"), 0))
+    trace = traced_run(replace(PARTITIONED, schedule=schedule))[0]
+    every = list(find_hits(trace, parse_pattern_line("fault"), 0))
     assert len(every) == len(faults)
-    assert list(find_hits(story, parse_pattern_line("partition"), 0)) == [every[1], every[3], every[4]]
+    assert list(find_hits(trace, parse_pattern_line("partition"), 0)) == [every[1], every[3], every[4]]

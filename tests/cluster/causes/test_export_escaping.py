@@ -26,12 +26,12 @@ for_hostile_text = settings(max_examples=25, deadline=None)
 
 
 def story_with(text):
-    """Build a story in which `text` is the evidence of a violation."""
-    story = RunTrace()
+    """Build a trace in which `text` is the evidence of a violation."""
+    trace = RunTrace()
     for turn in TURNS:
-        story.add(turn)
-    story.add(ExternalEvent(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
-    return story
+        trace.add(turn)
+    trace.add(ExternalEvent(LAST, LightChanged(TURNS[-1].at_us, "invariant", "violated", f"BEGIN{text}END", 1)))
+    return trace
 
 
 @for_hostile_text
@@ -82,12 +82,12 @@ def test_svg_is_well_formed_and_has_only_its_own_elements(text):
 
 
 def test_svg_notes_come_from_the_row_count_and_not_from_the_text(monkeypatch):
-    story = story_with(" and 7 more rows ")
-    assert list(notes_for("svg", export_svg(story, 0, LAST))) == []
+    trace = story_with(" and 7 more rows ")
+    assert list(notes_for("svg", export_svg(trace, 0, LAST))) == []
     monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 2)
-    omitted = export_svg(story, 0, LAST).rows_omitted
+    omitted = export_svg(trace, 0, LAST).rows_omitted
     monkeypatch.setattr("tui.modes.debugger.svg_export.ROWS_MAX", 1)
-    export = export_svg(story, 0, LAST)
+    export = export_svg(trace, 0, LAST)
     assert export.rows_omitted == omitted + 1 > 1
     (note,) = notes_for("svg", export)
     assert str(export.rows_omitted) in note

@@ -21,18 +21,18 @@ from cluster.telemetry.events import LightChanged, ProcessChanged
 from cluster.telemetry.turns import GOSSIP, ExternalEvent
 from tests.cluster.causes.runs import PARTITIONED, election_wins, traced_run
 
-STORY, COURSE = traced_run(PARTITIONED)
+TRACE, COURSE = traced_run(PARTITIONED)
 LAST = COURSE.world.steps
 # A run with lost, duplicated and reordered messages, crashes and pauses.
 ROUGH = Setup(seed=7, steps=5_000)
-LEADER = election_wins(STORY)[1]
+LEADER = election_wins(TRACE)[1]
 Event = dict[str, Any]
 EVENT = re.compile(PARSER.replace("?<", "?P<") + r"\n")
 
 
 def _chrome_events(first: int, last: int) -> list[Event]:
     return [
-        event for event in json.loads(export_chrome(STORY, first, last).document)["traceEvents"] if event["ph"] != "M"
+        event for event in json.loads(export_chrome(TRACE, first, last).document)["traceEvents"] if event["ph"] != "M"
     ]
 
 
@@ -45,7 +45,7 @@ def test_shiviz_vector_clocks_are_consistent() -> None:
     """ShiViz requires each host to count its events from 1 without gaps, and clocks to refer to earlier events."""
     seen: Counter[str] = Counter()
     known: dict[str, dict[str, int]] = defaultdict(dict)
-    events = EVENT.findall(export_shiviz(STORY, 0, LAST).document)
+    events = EVENT.findall(export_shiviz(TRACE, 0, LAST).document)
     assert len(events) > 1_000
     for _, host, written in events:
         clock = json.loads(written)
@@ -73,14 +73,14 @@ def test_shiviz_arrows_match_received_messages() -> None:
 
 def test_shiviz_file_starts_with_its_parser_expression() -> None:
     """“Select a file” reads the first line as the regular expression, the second as a delimiter, then the events."""
-    parser, delimiter, event, clock, *_ = export_shiviz(STORY, 0, LAST).document.splitlines()
+    parser, delimiter, event, clock, *_ = export_shiviz(TRACE, 0, LAST).document.splitlines()
     assert (parser, delimiter) == (PARSER, "")
     assert event.endswith("starts a pre-vote for term 1")
     assert clock == 'n1 {"n1": 1}'
 
 
 def test_shiviz_clocks_of_a_step_range_start_at_one() -> None:
-    (first, *_) = re.findall(r"^(n\d) ({.*})$", export_shiviz(STORY, 900, 950).document, re.MULTILINE)
+    (first, *_) = re.findall(r"^(n\d) ({.*})$", export_shiviz(TRACE, 900, 950).document, re.MULTILINE)
     assert json.loads(first[1]) == {first[0]: 1}
 
 
@@ -101,9 +101,9 @@ def test_chrome_slices_nest_and_arrows_link_send_to_receive() -> None:
             ends[event["id"]].append(f"{event['ph']} {track[-1]['args']['step']}")
     expected = {
         sent.number: [f"s {turn.step}", f"f {taken.step}"]
-        for turn in STORY.turns
+        for turn in TRACE.turns
         for sent in turn.sent
-        if sent.kind != GOSSIP and (taken := STORY.handler_of(sent.number)) is not None
+        if sent.kind != GOSSIP and (taken := TRACE.handler_of(sent.number)) is not None
     }
     assert len(expected) > 1_000
     assert ends == expected
@@ -141,7 +141,7 @@ def test_chrome_faults_share_tracks_and_simultaneous_losses_share_a_marker() -> 
 
 
 def test_chrome_leader_slice_ends_at_step_down() -> None:
-    (gave_up,) = [turn for turn in STORY.turns if (role := turn.change("role")) is not None and role.before == "leader"]
+    (gave_up,) = [turn for turn in TRACE.turns if (role := turn.change("role")) is not None and role.before == "leader"]
     (reign,) = [event for event in _chrome_events(0, LAST) if event["name"] == "leader of term 1"]
     assert reign["ts"] + reign["dur"] == pytest.approx(gave_up.at_us)
 
@@ -158,7 +158,7 @@ def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
     whole = export_mermaid(longer, 0, course.world.steps).document
     assert len(whole) <= CHARACTERS_MAX
     assert "the diagram ends here, before step" in whole.splitlines()[-1]
-    part = export_mermaid(STORY, 830, 900).document
+    part = export_mermaid(TRACE, 830, 900).document
     assert "the diagram ends here" not in part
     assert re.search(r"n\d-xn\d: RequestVote term 2.*fault #35;1", part)
     assert not re.search(r"#(?!\d+;)", part)  # "#" starts an entity
@@ -168,64 +168,66 @@ def test_mermaid_is_truncated_at_the_github_limit_with_a_note() -> None:
 
 def test_mermaid_declares_all_arrow_endpoints_in_order() -> None:
     """Mermaid would place undeclared nodes after all the others."""
-    won = election_wins(STORY)[1]
-    part = export_mermaid(STORY, won.step, won.step).document
+    won = election_wins(TRACE)[1]
+    part = export_mermaid(TRACE, won.step, won.step).document
     assert "-xn1: AppendEntries" in part
     assert re.findall("participant (n[0-9])", part) == ["n1", "n2", "n3", "n4", "n5"]
 
 
 def test_empty_step_range_can_be_exported() -> None:
-    quiet = next(step for step in range(500, 900) if not STORY.at(step) and not STORY.events_at(step))
+    quiet = next(step for step in range(500, 900) if not TRACE.turns_at(step) and not TRACE.events_at(step))
     for document in (
-        export_mermaid(STORY, quiet, quiet).document,
-        export_shiviz(STORY, quiet, quiet).document,
-        export_chrome(STORY, quiet, quiet).document,
+        export_mermaid(TRACE, quiet, quiet).document,
+        export_shiviz(TRACE, quiet, quiet).document,
+        export_chrome(TRACE, quiet, quiet).document,
     ):
         assert isinstance(document, str)
-    assert "participant n1" in export_mermaid(STORY, quiet, quiet).document
+    assert "participant n1" in export_mermaid(TRACE, quiet, quiet).document
 
 
 def test_violation_is_marked_and_simultaneous_losses_are_merged() -> None:
-    story = RunTrace()
-    for turn in STORY.turns[:50]:
-        story.add(turn)
-    at_us = story.turns[-1].at_us
-    story.add(ExternalEvent(story.steps, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1)))
+    trace = RunTrace()
+    for turn in TRACE.turns[:50]:
+        trace.add(turn)
+    at_us = trace.turns[-1].at_us
+    trace.add(
+        ExternalEvent(trace.last_step, LightChanged(at_us, "reads are fresh", "violated", "k: n1 answered 'old'", 1))
+    )
     (mark,) = (
         event
-        for event in json.loads(export_chrome(story, 0, LAST).document)["traceEvents"]
+        for event in json.loads(export_chrome(trace, 0, LAST).document)["traceEvents"]
         if event.get("cat") == "law"
     )
     assert (mark["name"], mark["ts"], mark["s"]) == ("'no stale reads' violated", at_us, "t")
     asked = next(
-        turn for turn in STORY.turns if turn.step > 850 and any(sent.kind == "RequestVote" for sent in turn.sent)
+        turn for turn in TRACE.turns if turn.step > 850 and any(sent.kind == "RequestVote" for sent in turn.sent)
     )
-    document = export_shiviz(STORY, asked.step, asked.step).document
+    document = export_shiviz(TRACE, asked.step, asked.step).document
     assert re.search(r"; RequestVote to n1, n2 lost \(m\d+, m\d+\): network partition \(fault #1\)\n", document)
 
 
 def test_mermaid_counts_omitted_messages_and_escapes_tags() -> None:
-    part = export_mermaid(STORY, 700, 760).document
+    part = export_mermaid(TRACE, 700, 760).document
     counted = sum(
         int(count) for count in re.findall(r": (\d+) heartbeats? (?:and|or) gossip messages?$", part, re.MULTILINE)
     )
     left_out = [
         turn
-        for turn in STORY.turns
-        if 700 <= turn.step <= 760 and turn.took in ("Heartbeat", "HeartbeatResponse", "Gossip")
+        for turn in TRACE.turns
+        if 700 <= turn.step <= 760 and turn.input_kind in ("Heartbeat", "HeartbeatResponse", "Gossip")
     ]
     assert counted == len(left_out) > 0
     started = ProcessChanged(at_us=0, node="n1", state="down", pid=0, epoch=0, why="exited <early>; #3")
-    story = RunTrace()
-    story.add(msgspec.structs.replace(STORY.turns[0], step=0))
-    story.add(ExternalEvent(0, started))
-    assert "n1 is down: exited #60;early>#59; #35;3" in export_mermaid(story, 0, 0).document
+    trace = RunTrace()
+    trace.add(msgspec.structs.replace(TRACE.turns[0], step=0))
+    trace.add(ExternalEvent(0, started))
+    assert "n1 is down: exited #60;early>#59; #35;3" in export_mermaid(trace, 0, 0).document
 
 
 def test_mermaid_wraps_arrow_labels() -> None:
     lines = [
         line.partition(": ")[2]
-        for line in export_mermaid(STORY, 0, LAST).document.splitlines()
+        for line in export_mermaid(TRACE, 0, LAST).document.splitlines()
         if re.match(r" +n\d+-", line)
     ]
     assert "RequestVote term 2<br/>log ends at 20 (term 1)<br/>network partition (fault #35;1)" in lines
@@ -233,11 +235,11 @@ def test_mermaid_wraps_arrow_labels() -> None:
 
 
 def test_mermaid_omits_nodes_that_only_gossip() -> None:
-    story, course = traced_run(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
-    document = export_mermaid(story, 0, course.world.steps).document
+    trace, course = traced_run(Setup(seed=9, nodes=12, calm=True, faults=(), steps=1_500))
+    document = export_mermaid(trace, 0, course.world.steps).document
     assert re.findall(r"participant (\w+)", document) == ["n1", "n2", "n3", "n4", "n5"], "the others only gossip"
     assert "Note over n1,n5: 12 nodes are up: started" in document
-    assert "Note over n1,n5: n1, n2, n3, n4, n5 are up: started" in export_mermaid(STORY, 0, LAST).document
+    assert "Note over n1,n5: n1, n2, n3, n4, n5 are up: started" in export_mermaid(TRACE, 0, LAST).document
 
 
 def test_notes_name_the_viewer_and_what_was_left_out() -> None:
@@ -246,7 +248,7 @@ def test_notes_name_the_viewer_and_what_was_left_out() -> None:
     assert whole.document.endswith(f" {whole.ends_before_step}\n")
     (note,) = notes_for("mermaid", whole)
     assert f"'from {whole.ends_before_step}'" in note
-    assert not list(notes_for("mermaid", export_mermaid(STORY, 830, 900)))
-    assert len(list(notes_for("shiviz", export_shiviz(STORY, 0, LAST)))) == 1
+    assert not list(notes_for("mermaid", export_mermaid(TRACE, 830, 900)))
+    assert len(list(notes_for("shiviz", export_shiviz(TRACE, 0, LAST)))) == 1
     assert len(list(notes_for("shiviz", export_shiviz(longer, 0, course.world.steps)))) == 2
-    assert "ui.perfetto.dev" in next(notes_for("chrome", export_chrome(STORY, 0, LAST)))
+    assert "ui.perfetto.dev" in next(notes_for("chrome", export_chrome(TRACE, 0, LAST)))

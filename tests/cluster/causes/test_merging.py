@@ -27,41 +27,41 @@ from tests.cluster.telemetry.sample_events import opened
 MANY = len(FIELDS)
 
 
-def _merged(story: RunTrace) -> RunTrace:
+def _merged(trace: RunTrace) -> RunTrace:
     merged = RunTrace()
     merger = TraceMerger(merged.add, START_US)
-    for event in events(story):
+    for event in events(trace):
         merger.add_event(event)
-    for node, body in reports(story, PARTITIONED.members):
+    for node, body in reports(trace, PARTITIONED.members):
         merger.add_reports(node, body)
     merger.settle(1 << 60)
     return merged
 
 
-def _causes(story: RunTrace, turn: Turn) -> list[str]:
+def _causes(trace: RunTrace, turn: Turn) -> list[str]:
     """Render a turn's causes without message ids, which depend on where the trace begins."""
     return [
         " ".join(word for word in render(claim).split() if not word.strip(",;:").startswith("m"))
-        for claim in why_turn(story, turn)
+        for claim in why_turn(trace, turn)
     ]
 
 
 def test_merged_trace_has_the_same_turns_and_causes() -> None:
-    story = traced_run(PARTITIONED)[0]
-    merged = _merged(story)
+    trace = traced_run(PARTITIONED)[0]
+    merged = _merged(trace)
     # Turns in the same microsecond are ordered only within a node.
     for node in PARTITIONED.members:
         told = [
-            (turn.at_us, turn.took, turn.input, turn.changed, turn.reports)
-            for turn in merged.turns_of(node, merged.steps)
+            (turn.at_us, turn.input_kind, turn.input, turn.changed, turn.reports)
+            for turn in merged.turns_of(node, merged.last_step)
         ]
         assert told == [
-            (turn.at_us, turn.took, turn.input, turn.changed, turn.reports)
-            for turn in story.turns_of(node, story.steps)
+            (turn.at_us, turn.input_kind, turn.input, turn.changed, turn.reports)
+            for turn in trace.turns_of(node, trace.last_step)
         ]
-    assert len(merged.losses) == len(story.losses)
+    assert len(merged.losses) == len(trace.losses)
     assert [_causes(merged, turn) for turn in election_wins(merged)] == [
-        _causes(story, turn) for turn in election_wins(story)
+        _causes(trace, turn) for turn in election_wins(trace)
     ]
 
 
@@ -69,15 +69,15 @@ class Harness:
     """A merger and the trace that it builds."""
 
     def __init__(self) -> None:
-        self.story = RunTrace()
-        self.merger = TraceMerger(self.story.add, START_US)
+        self.trace = RunTrace()
+        self.merger = TraceMerger(self.trace.add, START_US)
 
     def report(self, node: NodeId, *notes: Note | LossReport) -> None:
         self.merger.add_reports(node, encode_turn_reports(notes))
 
     def settle(self) -> RunTrace:
         self.merger.settle(1 << 60)
-        return self.story
+        return self.trace
 
 
 def _send_note(at_us: Micros, to: NodeId) -> Note:
@@ -101,19 +101,19 @@ def test_freeze_adds_no_time_and_no_pause() -> None:
     told.merger.add_event(FreezeChanged(START_US + 1_010, False))
     told.merger.add_event(ProcessChanged(START_US + 1_011, "n1", "up", 7, 1, "thaw"))
     told.report("n1", _send_note(1_020, "n2"))
-    story = told.settle()
-    assert [type(one.event) for one in story.events][:1] == [FaultBegan]
-    assert not [one for one in story.events if isinstance(one.event, ProcessChanged) and one.event.state == "paused"]
-    assert story.turns[0].at_us == 20
-    assert story.events[0].event.at_us == 10
+    trace = told.settle()
+    assert [type(one.event) for one in trace.events][:1] == [FaultBegan]
+    assert not [one for one in trace.events if isinstance(one.event, ProcessChanged) and one.event.state == "paused"]
+    assert trace.turns[0].at_us == 20
+    assert trace.events[0].event.at_us == 10
 
 
 def test_turn_from_before_tracing_is_reported_as_a_gap() -> None:
     told = Harness()
     told.report("n1", turn_note(START_US + 1, 0, RECORD, ("leader", *[1] * (MANY - 1))))
     (turn,) = told.settle().turns
-    assert turn.took == RECORD
-    assert why_turn(told.story, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
+    assert turn.input_kind == RECORD
+    assert why_turn(told.trace, turn)[0] == TraceIncomplete(turn.step, "n1", GapCause.BEFORE_TRACE, 0, turn.step)
 
 
 @pytest.mark.parametrize(
@@ -127,11 +127,11 @@ def test_corrupt_report_is_rejected(spoil: Callable[[bytes], bytes]) -> None:
 
 
 def test_live_trace_drops_its_older_half_at_the_limit() -> None:
-    story, whole = traced_run(PARTITIONED)[0], _merged(traced_run(PARTITIONED)[0])
+    trace, whole = traced_run(PARTITIONED)[0], _merged(traced_run(PARTITIONED)[0])
     run = RecordedRun(opened(START_US, nodes=PARTITIONED.members), over=False, steps_max=800)
-    for event in events(story):
+    for event in events(trace):
         run.add_event(event)
-    for node, body in reports(story, PARTITIONED.members):
+    for node, body in reports(trace, PARTITIONED.members):
         run.add_reports(node, body)
     for at_us in range(0, 4_000_000, 100_000):  # as in a live lab
         run.settle(START_US + at_us)
@@ -141,7 +141,9 @@ def test_live_trace_drops_its_older_half_at_the_limit() -> None:
     assert len(run.trace.turns) < len(whole.turns) / 2
     assert run.trace.turns[-1] == whole.turns[-1]
     for node in PARTITIONED.members:
-        assert run.trace.process(node, run.steps_available) == whole.process(node, run.steps_available) == "up"
+        assert (
+            run.trace.process_state(node, run.steps_available) == whole.process_state(node, run.steps_available) == "up"
+        )
         for field in ("role", "term", "commit", "last_index", "durable_index"):
             assert run.trace.value(node, field, run.steps_available) == whole.value(node, field, run.steps_available)
     rows = build_rows(run.trace)

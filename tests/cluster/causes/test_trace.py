@@ -37,10 +37,10 @@ def run(request: pytest.FixtureRequest) -> tuple[RunTrace, SteppedRun]:
 
 
 def test_every_message_is_received_lost_or_in_flight(run: tuple[RunTrace, SteppedRun]) -> None:
-    story, course = run
+    trace, course = run
     world = course.world
-    messages = [story.message(sent.number) for turn in story.turns for sent in turn.sent]
-    ends = Counter((message.taken is not None, message.lost is not None) for message in messages)
+    messages = [trace.message(sent.number) for turn in trace.turns for sent in turn.sent]
+    ends = Counter((message.received is not None, message.lost is not None) for message in messages)
     assert ends[True, True] == 0
     under_way = sum(
         getattr(act, "__name__", "") in ("_deliver", "_deliver_heartbeat", "_deliver_gossip")
@@ -52,32 +52,32 @@ def test_every_message_is_received_lost_or_in_flight(run: tuple[RunTrace, Steppe
 
 
 def test_cause_precedes_its_effect(run: tuple[RunTrace, SteppedRun]) -> None:
-    story, _ = run
+    trace, _ = run
     caused = 0
-    for turn in story.turns:
-        cause = story.cause_of(turn)
+    for turn in trace.turns:
+        cause = trace.cause_of(turn)
         if cause is not None:
             caused += 1
             assert cause.step <= turn.step
             assert not turn.sender or cause.node == turn.sender
-    assert caused > len(story.turns) // 2
+    assert caused > len(trace.turns) // 2
 
 
 def test_final_traced_values_match_the_node_state(run: tuple[RunTrace, SteppedRun]) -> None:
-    story, course = run
+    trace, course = run
     for host in course.world.hosts.values():
         raft = host.replica.raft
         found = [
-            story.value(host.node, field, course.world.steps)
+            trace.value(host.node, field, course.world.steps)
             for field in ("term", "vote", "commit", "last_index", "durable_index")
         ]
         assert found == [raft.term, raft.vote, raft.commit, raft.last_index, raft.durable_index]
 
 
 def test_field_change_starts_from_the_previous_value(run: tuple[RunTrace, SteppedRun]) -> None:
-    story, _ = run
-    now = {node: dict(zip(FIELDS, NEW_NODE, strict=True)) for node in {turn.node for turn in story.turns}}
-    for turn in story.turns:
+    trace, _ = run
+    now = {node: dict(zip(FIELDS, NEW_NODE, strict=True)) for node in {turn.node for turn in trace.turns}}
+    for turn in trace.turns:
         for changed in turn.changed:
             assert changed.before != changed.after
             assert now[turn.node][changed.field] == changed.before
@@ -85,46 +85,46 @@ def test_field_change_starts_from_the_previous_value(run: tuple[RunTrace, Steppe
 
 
 def test_election_is_traced_with_its_messages_and_fault() -> None:
-    story, _ = traced_run(PAUSED)
-    first, second = election_wins(story)[:2]
-    assert second.took == VOTE_RESPONSE
+    trace, _ = traced_run(PAUSED)
+    first, second = election_wins(trace)[:2]
+    assert second.input_kind == VOTE_RESPONSE
     assert {second.node, second.sender} <= set(second.why.split())
-    asked = story.cause_of(second)
+    asked = trace.cause_of(second)
     assert asked is not None
-    assert asked.took == "disk"  # a vote is sent once it is durable
-    assert story.cause_of(asked).took == REQUEST_VOTE
-    (fault, *_) = (happening.event for happening in story.events if happening.event.at_us == 1_000_000)
+    assert asked.input_kind == "disk"  # a vote is sent once it is durable
+    assert trace.cause_of(asked).input_kind == REQUEST_VOTE
+    (fault, *_) = (event.event for event in trace.events if event.event.at_us == 1_000_000)
     lost = [
         message.lost
-        for turn in story.turns_of(first.node, second.step)
+        for turn in trace.turns_of(first.node, second.step)
         for sent in turn.sent
-        if (message := story.message(sent.number)).lost
+        if (message := trace.message(sent.number)).lost
     ]
     assert lost
     assert {(loss.why, loss.fault) for loss in lost} == {("cut", fault.id)}
 
 
 def test_trace_has_the_standard_message_and_input_kinds() -> None:
-    story, course = traced_run(PAUSED)
-    kinds = Counter(sent.kind for turn in story.turns for sent in turn.sent)
+    trace, course = traced_run(PAUSED)
+    kinds = Counter(sent.kind for turn in trace.turns for sent in turn.sent)
     assert (
         min(kinds[kind] for kind in (PRE_VOTE, REQUEST_VOTE, VOTE_RESPONSE, APPEND, HEARTBEAT, HEARTBEAT_RESPONSE)) > 0
     )
-    took = Counter(turn.took for turn in story.turns)
+    took = Counter(turn.input_kind for turn in trace.turns)
     assert took[START] == len(course.world.hosts)
     assert took[TIMER] > 0
 
 
 def test_resumed_node_receives_its_queued_messages_in_one_step() -> None:
-    story, _ = traced_run(PAUSED)
-    (woken,) = (h.step for h in story.events if getattr(h.event, "why", "") == "SIGCONT")
-    turns = story.at(woken)
-    letters = [story.message(turn.trigger) for turn in turns if turn.sender]
+    trace, _ = traced_run(PAUSED)
+    (woken,) = (h.step for h in trace.events if getattr(h.event, "why", "") == "SIGCONT")
+    turns = trace.turns_at(woken)
+    letters = [trace.message(turn.trigger) for turn in turns if turn.sender]
     assert len(letters) > 3
-    assert all(letter.taken in turns and letter.sent.receiver == "n2" for letter in letters)
+    assert all(letter.received in turns and letter.sent.receiver == "n2" for letter in letters)
 
 
 def test_sent_message_exposes_its_fields_by_name() -> None:
-    story, _ = traced_run(PAUSED)
-    sent = next(sent for turn in story.turns for sent in turn.sent if sent.kind == REQUEST_VOTE)
+    trace, _ = traced_run(PAUSED)
+    sent = next(sent for turn in trace.turns for sent in turn.sent if sent.kind == REQUEST_VOTE)
     assert sent.fields == {"term": sent.term, "last_index": 0, "last_term": 0, "pre": False, "transfer": False}

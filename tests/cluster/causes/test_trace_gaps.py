@@ -33,10 +33,10 @@ class Recording:
             self.run.add_event(event)
 
     def at_us(self, step):
-        return START_US + self.real.since(step)[0].at_us
+        return START_US + self.real.turns_after(step)[0].at_us
 
     def commit_at(self, step):
-        return self.real.number(self.leader, "commit", step)
+        return self.real.int_value(self.leader, "commit", step)
 
     def add_configuration_events(self):
         for turn in self.real.reconfigurations:
@@ -52,7 +52,7 @@ class Recording:
             )
 
     def report(self, after, until, missed=0):
-        for turn in self.real.since(after):
+        for turn in self.real.turns_after(after):
             if turn.step <= until:
                 self.run.add_reports(turn.node, encode_turn_reports([note_of(turn, self.real)]), missed)
                 missed = 0
@@ -126,7 +126,7 @@ def test_dropped_reports_are_not_attributed_to_the_next_turn():
     for node in CALM.members:
         claim = recording.ask(f"why commit {recording.commit_at(1_000)} of {node}")[0]
         assert (type(claim), claim.cause) == (claims.CommitNotTraced, GapCause.DROPPED)
-        assert recording.run.trace.number(node, "commit", recording.run.steps_available) == recording.real.number(
+        assert recording.run.trace.int_value(node, "commit", recording.run.steps_available) == recording.real.int_value(
             node, "commit", 2_000
         )
     assert recording.ask(f"why commit {recording.commit_at(500)}")[0].quorum.reached
@@ -134,7 +134,7 @@ def test_dropped_reports_are_not_attributed_to_the_next_turn():
 
 def test_message_received_in_a_gap_is_neither_lost_nor_in_flight():
     recording = Recording()
-    last = next(turn for turn in recording.real.since(800) if turn.sent and turn.node == recording.leader)
+    last = next(turn for turn in recording.real.turns_after(800) if turn.sent and turn.node == recording.leader)
     recording.report(0, last.step)
     recording.run.add_event(CommandDone(START_US + last.at_us + 1, "me", 1, "messages off", True, "any text"))
     receiver = last.sent[0].receiver
@@ -167,8 +167,8 @@ def test_forgetting_old_steps_keeps_later_gaps():
     recording.report(0, 800)
     recording.report(1_200, 2_000, missed=1)
     recording.run.settle(1 << 60)
-    story = recording.run.trace
-    gap = story.gap(recording.leader, 0, story.steps)
-    later = story.trimmed_to(300, CALM.members)
-    assert later.gap(recording.leader, 300, story.steps) == gap
+    trace = recording.run.trace
+    gap = trace.gap(recording.leader, 0, trace.last_step)
+    later = trace.trimmed_to(300, CALM.members)
+    assert later.gap(recording.leader, 300, trace.last_step) == gap
     assert later.gap(recording.leader, 0, 300) == Gap(recording.leader, GapCause.BEFORE_TRACE, 0, 300)

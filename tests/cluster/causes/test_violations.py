@@ -22,18 +22,18 @@ SEEN_US = 1_250_000  # during the partition, while the deposed leader is still s
 
 def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
     """Return a debugger for a recording with two violations, and the key and value of an earlier write."""
-    story = traced_run(PARTITIONED)[0]
+    trace = traced_run(PARTITIONED)[0]
     writes = [
         write
-        for hit in find_hits(story, Pattern(text="request", what="request"), 0)
-        for turn in story.at(hit.step)
+        for hit in find_hits(trace, Pattern(text="request", what="request"), 0)
+        for turn in trace.turns_at(hit.step)
         for request in requests_of(turn)
         if isinstance(
             write := request.operation.write if isinstance(request.operation, InSession) else request.operation, Put
         )
         and turn.at_us < SEEN_US
     ]
-    old = election_wins(story)[0].node
+    old = election_wins(trace)[0].node
     run = RecordedRun(replace(opened(START_US, nodes=PARTITIONED.members), mistakes=("check_quorum",)), over=True)
     heard = LightChanged(START_US + SEEN_US, "leaders are heard", "violated", "any text", 1, ViolationDetail((old,)))
     fresh = replace(
@@ -43,14 +43,14 @@ def _reader() -> tuple[ReadOnlyDebugger[RecordedRun], str, str]:
         detail=ViolationDetail((old,), writes[-1].key, (writes[-1].value,)),
     )
     for event in [
-        *events(story),
+        *events(trace),
         replace(heard, state="ok", at_us=START_US + 1),
         heard,
         fresh,
         replace(heard, at_us=fresh.at_us + 1, checked=2),
     ]:
         run.add_event(event)
-    for node, body in reports(story, PARTITIONED.members):
+    for node, body in reports(trace, PARTITIONED.members):
         run.add_reports(node, body)
     run.settle(1 << 60)
     return ReadOnlyDebugger(run, lambda name, data: None), writes[-1].key, writes[-1].value

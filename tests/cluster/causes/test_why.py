@@ -42,12 +42,12 @@ def with_schedule(*schedule):
     return traced_run(msgspec.structs.replace(PARTITIONED, schedule=schedule))
 
 
-def first_step_down(story: RunTrace) -> Turn:
-    return next(turn for turn in story.turns if (role := effects_of(turn).role) is not None and role.before == "leader")
+def first_step_down(trace: RunTrace) -> Turn:
+    return next(turn for turn in trace.turns if (role := effects_of(turn).role) is not None and role.before == "leader")
 
 
-def commits(story: RunTrace) -> list[Turn]:
-    return [turn for turn in story.turns if effects_of(turn).commit is not None]
+def commits(trace: RunTrace) -> list[Turn]:
+    return [turn for turn in trace.turns if effects_of(turn).commit is not None]
 
 
 def counts(claim):
@@ -59,9 +59,9 @@ def counts(claim):
 
 
 def test_election_is_explained_by_votes_timer_and_partition():
-    story, _ = traced_run(PARTITIONED)
-    first, second = election_wins(story)
-    answer = why_step(story, second.step)
+    trace, _ = traced_run(PARTITIONED)
+    first, second = election_wins(trace)
+    answer = why_step(trace, second.step)
     assert [type(claim) for claim in answer] == [
         claims.Handled,
         claims.VoteReceived,
@@ -81,9 +81,9 @@ def test_election_is_explained_by_votes_timer_and_partition():
 
 
 def test_duplicate_votes_are_marked():
-    story, _ = traced_run(Setup(seed=110, steps=6_000))
+    trace, _ = traced_run(Setup(seed=110, steps=6_000))
     votes = [
-        claim for claim in of_type(why_step(story, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE
+        claim for claim in of_type(why_step(trace, 4_981), claims.VoteReceived) if claim.message.kind == VOTE_RESPONSE
     ]
     assert [(vote.message.sender, vote.message.id, vote.duplicate_of) for vote in votes] == [
         ("n2", 4_995, 4_994),
@@ -94,34 +94,36 @@ def test_duplicate_votes_are_marked():
 
 
 def test_direct_cause_of_a_vote_is_its_request():
-    story, _ = traced_run(PARTITIONED)
-    for won in election_wins(story):
+    trace, _ = traced_run(PARTITIONED)
+    for won in election_wins(trace):
         steps = [won]
-        while (back := direct_cause(story, steps[-1])) is not None:
-            steps.append(next(turn for turn in story.at(back.step) if claims.message_of(back) in (0, turn.trigger)))
+        while (back := direct_cause(trace, steps[-1])) is not None:
+            steps.append(
+                next(turn for turn in trace.turns_at(back.step) if claims.message_of(back) in (0, turn.trigger))
+            )
         candidate = won.node
-        assert [(turn.node, turn.took) for turn in steps[:3]] == [
+        assert [(turn.node, turn.input_kind) for turn in steps[:3]] == [
             (candidate, VOTE_RESPONSE),
             (won.sender, REQUEST_VOTE),
             (candidate, PRE_VOTE_RESPONSE),
         ]
-        assert (steps[3].took, steps[4].node, steps[4].took) == (PRE_VOTE, candidate, TIMER)
+        assert (steps[3].input_kind, steps[4].node, steps[4].input_kind) == (PRE_VOTE, candidate, TIMER)
 
 
 def test_unrecorded_loss_is_not_claimed():
     whole, _ = traced_run(PARTITIONED)
-    story = RunTrace()
+    trace = RunTrace()
     for record in sorted([*whole.turns, *whole.events], key=lambda record: record.step):
-        story.add(record)
-    answer = why_step(story, election_wins(story)[1].step)
+        trace.add(record)
+    answer = why_step(trace, election_wins(trace)[1].step)
     assert of_type(answer, claims.TimerReset)
     assert not of_type(answer, claims.TrafficLost | claims.FaultStarted)
 
 
 def test_election_after_a_crash_names_the_crash():
-    story, _ = with_schedule("at 1 crash leader for 2s")
-    first, second = election_wins(story)[:2]
-    answer = why_step(story, second.step)
+    trace, _ = with_schedule("at 1 crash leader for 2s")
+    first, second = election_wins(trace)[:2]
+    answer = why_step(trace, second.step)
     assert [(claim.node, claim.state) for claim in of_type(answer, claims.ProcessStateChanged)] == [
         (first.node, "down")
     ]
@@ -129,17 +131,17 @@ def test_election_after_a_crash_names_the_crash():
 
 
 def test_step_down_lists_the_silent_peers():
-    story, _ = traced_run(PARTITIONED)
-    answer = why_step(story, first_step_down(story).step)
-    assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(story)[0].node, RoleEvent.QUORUM_LOST)
+    trace, _ = traced_run(PARTITIONED)
+    answer = why_step(trace, first_step_down(trace).step)
+    assert (answer[0].node, answer[0].effects.role.cause.code) == (election_wins(trace)[0].node, RoleEvent.QUORUM_LOST)
     silent = of_type(answer, claims.PeerSilent)
     assert [[(losses.cause, losses.fault) for losses in claim.losses] for claim in silent] == [[("cut", 1)]] * 3
 
 
 def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
-    story, _ = traced_run(Setup(seed=22, steps=7_000))
-    first, second = election_wins(story)
-    answer = why_step(story, second.step)
+    trace, _ = traced_run(Setup(seed=22, steps=7_000))
+    first, second = election_wins(trace)
+    answer = why_step(trace, second.step)
     (reset,) = of_type(answer, claims.TimerReset)
     assert (reset.cause.input.message.kind, reset.cause.input.message.sender) == ("Heartbeat", first.node)
     step_downs = [
@@ -147,32 +149,32 @@ def test_step_down_is_reported_although_the_last_heartbeat_arrived_later():
         for claim in of_type(answer, claims.Handled)
         if claim.effects.role and claim.effects.role.before == "leader"
     ]
-    assert step_downs == [first_step_down(story).step]
+    assert step_downs == [first_step_down(trace).step]
     assert step_downs[0] < reset.step
 
 
 def test_clock_jump_is_named_when_no_message_was_lost():
-    story, _ = with_schedule("at 1 skew leader +900ms for 1s")
-    answer = why_step(story, first_step_down(story).step)
+    trace, _ = with_schedule("at 1 skew leader +900ms for 1s")
+    answer = why_step(trace, first_step_down(trace).step)
     assert [claim.fault for claim in of_type(answer, claims.FaultStarted)] == [1]
     assert not any(claim.losses for claim in of_type(answer, claims.PeerSilent))
 
 
 def test_leadership_transfer_ends_with_the_command():
-    story, _ = with_schedule("at 1 transfer followers.1")
-    first, second = election_wins(story)
-    command = why_step(story, second.step)[-1]
+    trace, _ = with_schedule("at 1 transfer followers.1")
+    first, second = election_wins(trace)
+    command = why_step(trace, second.step)[-1]
     assert (command.node, command.input) == (first.node, claims.OperatorInput("transfer", second.node))
 
 
 def test_repeated_timeouts_are_counted():
-    story, _ = with_schedule("at 1 isolate followers.1 for 1.5s")
+    trace, _ = with_schedule("at 1 isolate followers.1 for 1.5s")
     asks = [
         turn
-        for turn in story.turns
-        if turn.took == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
+        for turn in trace.turns
+        if turn.input_kind == TIMER and any(sent.kind == PRE_VOTE for sent in turn.sent) and turn.at_us > 10**6
     ]
-    answer = why_step(story, asks[3].step)
+    answer = why_step(trace, asks[3].step)
     assert answer[1] == claims.TimerExpiredBefore(asks[0].step, asks[3].node, 3, asks[3].step)
     assert (answer[2].node, answer[2].peer, answer[2].losses.fault) == (asks[3].node, None, 1)
 
@@ -184,13 +186,13 @@ def test_every_rejecting_rule_has_a_field():
 
 @pytest.mark.parametrize("seed", range(40, 46))
 def test_rejection_leads_to_the_change_that_its_rule_read(seed):
-    story, _ = traced_run(Setup(seed=seed, steps=3_000))
-    for turn in story.turns:
+    trace, _ = traced_run(Setup(seed=seed, steps=3_000))
+    for turn in trace.turns:
         if any(isinstance(report, VoteDecided) and not report.granted for report in turn.reports):
-            rejected, changed = why_vote_rejected(story, (turn.node,), turn.step)
+            rejected, changed = why_vote_rejected(trace, (turn.node,), turn.step)
             assert rejected.step == turn.step
             assert any(
-                one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in story.at(changed.step)
+                one.node == turn.node and one.change(RULES[rejected.cause.code]) for one in trace.turns_at(changed.step)
             )
 
 
@@ -198,11 +200,11 @@ def test_rejection_leads_to_the_change_that_its_rule_read(seed):
 
 
 def test_entry_behind_a_partition_lists_each_follower():
-    story, course = traced_run(PARTITIONED)
-    old = election_wins(story)[0].node
-    index = next(turn for turn in story.turns if turn.node == old and turn.cut is not None).cut[0]
-    healed = next(one.step for one in story.events if isinstance(one.event, FaultEnded))
-    answer = why_committed(story, old, index, healed)
+    trace, course = traced_run(PARTITIONED)
+    old = election_wins(trace)[0].node
+    index = next(turn for turn in trace.turns if turn.node == old and turn.truncated is not None).truncated[0]
+    healed = next(one.step for one in trace.events if isinstance(one.event, FaultEnded))
+    answer = why_committed(trace, old, index, healed)
     assert (
         render(answer[0])
         == f"entry {index} (term 1) is not committed at n1: synced by 2 of 5 voters (n1, n2), quorum 3"
@@ -214,15 +216,15 @@ def test_entry_behind_a_partition_lists_each_follower():
         ("n4", 1),
         ("n5", 1),
     ]
-    later = why_committed(story, old, index, course.world.steps)
+    later = why_committed(trace, old, index, course.world.steps)
     assert (type(later[0]), later[0].term) == (claims.CommitLearned, 2)
     (removed,) = of_type(later, claims.EntryRemoved)
     assert (removed.term, removed.removal, counts(removed)) == (1, claims.Removal.TRUNCATED, [(2, 5, 3)])
 
 
 def test_rejected_append_is_not_reported_as_replicated():
-    story, _ = traced_run(Setup(seed=109, steps=6_000))
-    answer = why_committed(story, "n4", 10, 1_754)
+    trace, _ = traced_run(Setup(seed=109, steps=6_000))
+    answer = why_committed(trace, "n4", 10, 1_754)
     assert not of_type(answer, claims.EntryReplicated)
     (rejected,) = of_type(answer, claims.EntryRejected)
     assert rejected == claims.EntryRejected(1_538, "n5", 10, 1, 1_576, claims.Rejection.MISSING_ENTRY, 9)
@@ -230,23 +232,23 @@ def test_rejected_append_is_not_reported_as_replicated():
 
 
 def test_commit_lists_its_quorum_and_acknowledgements():
-    story, course = traced_run(PARTITIONED)
-    first = election_wins(story)[0].node
-    committed, *acknowledgements = why_committed(story, first, 3, course.world.steps)
+    trace, course = traced_run(PARTITIONED)
+    first = election_wins(trace)[0].node
+    committed, *acknowledgements = why_committed(trace, first, 3, course.world.steps)
     assert (committed.node, committed.term, counts(committed)) == (first, 1, [(5, 5, 3)])
     assert [claim.input.message.kind for claim in acknowledgements] == ["AppendResponse"] * 2
-    assert why_committed(story, first, 10_000, course.world.steps) == []
+    assert why_committed(trace, first, 10_000, course.world.steps) == []
 
 
 def test_joint_configuration_counts_both_majorities():
-    story, course = with_schedule("at 1 remove followers.3,followers.4")
-    leader = election_wins(story)[0].node
+    trace, course = with_schedule("at 1 remove followers.3,followers.4")
+    leader = election_wins(trace)[0].node
     reports = [
-        report for turn in story.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)
+        report for turn in trace.reconfigurations for report in turn.reports if isinstance(report, MembershipChanged)
     ]
     joint, final = [report.index for report in reports if report.index and not report.committed]
     sizes = [
-        [count[1:] for count in counts(why_committed(story, leader, index, course.world.steps)[0])]
+        [count[1:] for count in counts(why_committed(trace, leader, index, course.world.steps)[0])]
         for index in (joint, final)
     ]
     assert sizes == [[(3, 2), (5, 3)], [(3, 2)]]
@@ -254,21 +256,21 @@ def test_joint_configuration_counts_both_majorities():
 
 def test_commit_is_counted_in_the_configuration_of_its_time():
     """A paused follower learns of an old commit after two voters have been removed."""
-    story, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
-    paused = next(one.step for one in story.events if getattr(one.event, "state", "") == "paused")
-    answer = why_committed(story, "n2", story.number("n2", "last_index", paused) + 1, course.world.steps)
+    trace, course = with_schedule("at 0.5 pause n2 for 1.5s", "at 1 remove n4,n5")
+    paused = next(one.step for one in trace.events if getattr(one.event, "state", "") == "paused")
+    answer = why_committed(trace, "n2", trace.int_value("n2", "last_index", paused) + 1, course.world.steps)
     (committed,) = of_type(answer, claims.EntryCommitted)
-    shrunk = story.reconfigurations[-1]
+    shrunk = trace.reconfigurations[-1]
     assert committed.step < shrunk.step < answer[0].step
     assert [each.voters for each in committed.quorum.sets] == [PARTITIONED.members]
     assert committed.quorum.reached
 
 
 def test_commit_without_a_quorum_is_flagged():
-    story, _ = traced_run(
+    trace, _ = traced_run(
         Setup(seed=3, steps=3_000, faults=("crash", "cut"), mistakes=("credit_acks_to_wrong_follower",))
     )
-    answers = [why_committed(story, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(story)]
+    answers = [why_committed(trace, turn.node, effects_of(turn).commit, turn.step)[0] for turn in commits(trace)]
     unsafe = [claim for claim in of_type(answers, claims.EntryCommitted) if claim.quorum.missed]
     assert [(2, 5, 3)] in map(counts, unsafe)
     assert all(("WITHOUT A QUORUM" in render(claim)) == (claim in unsafe) for claim in answers)
@@ -276,11 +278,11 @@ def test_commit_without_a_quorum_is_flagged():
 
 @pytest.mark.parametrize("seed", range(60, 66))
 def test_entry_has_the_term_of_the_real_log(seed):
-    story, course = traced_run(Setup(seed=seed, steps=3_000))
+    trace, course = traced_run(Setup(seed=seed, steps=3_000))
     for node, host in course.world.hosts.items():
         log = host.replica.raft.log
         for index in range(log.first_index, log.last_index + 1, 3):
-            present = entries_held_at(story, node, index, course.world.steps)[-1]
+            present = entries_held_at(trace, node, index, course.world.steps)[-1]
             assert (present.term, present.gone) == (log.term_at(index), None)
 
 
@@ -288,8 +290,8 @@ def test_entry_has_the_term_of_the_real_log(seed):
 
 
 def test_write_is_reported_as_completed_or_overtaken_by_a_crash():
-    story, course = with_schedule("at 1 disk all hang for 2s", "at 1.5 crash all for 100ms")
-    writes = [claim for step in range(course.world.steps) for claim in writes_submitted_at(story, step)]
+    trace, course = with_schedule("at 1 disk all hang for 2s", "at 1.5 crash all for 100ms")
+    writes = [claim for step in range(course.world.steps) for claim in writes_submitted_at(trace, step)]
     assert {(claim.synced_step is None, claim.crashed_step is None) for claim in writes} >= {
         (False, True),
         (True, False),
@@ -297,23 +299,23 @@ def test_write_is_reported_as_completed_or_overtaken_by_a_crash():
 
 
 def test_status_of_an_isolated_leader_lists_the_silent_peers():
-    story, _ = traced_run(PARTITIONED)
-    first = election_wins(story)[0].node
-    cut = next(one.step for one in story.events if one.event.at_us == 10**6)
-    answer = describe_nodes(story, [first], first_step_down(story).step - 1)
+    trace, _ = traced_run(PARTITIONED)
+    first = election_wins(trace)[0].node
+    cut = next(one.step for one in trace.events if one.event.at_us == 10**6)
+    answer = describe_nodes(trace, [first], first_step_down(trace).step - 1)
     assert (answer[0].node, answer[0].role, answer[0].term) == (first, "leader", 1)
     assert len(of_type(answer, claims.PeerSilent)) == 3
-    assert not of_type(describe_nodes(story, [first], cut), claims.PeerSilent)
+    assert not of_type(describe_nodes(trace, [first], cut), claims.PeerSilent)
 
 
 @pytest.mark.parametrize("seed", range(8))
 def test_every_chain_is_short_and_goes_back_in_time(seed):
-    story, course = traced_run(Setup(seed=seed, steps=2_000))
+    trace, course = traced_run(Setup(seed=seed, steps=2_000))
     for step in range(0, course.world.steps, 7):
-        reasons = render_reasons(why_step(story, step))
+        reasons = render_reasons(why_step(trace, step))
         assert len(reasons) <= REASONS_MAX
         assert all(reason.step <= step for reason in reasons)
-        assert all(reason.message == 0 or story.message(reason.message) is not None for reason in reasons)
+        assert all(reason.message == 0 or trace.message(reason.message) is not None for reason in reasons)
 
 
 def test_shortening_keeps_every_claim_and_never_hides_a_gap():
@@ -326,14 +328,14 @@ def test_shortening_keeps_every_claim_and_never_hides_a_gap():
 
 
 def test_lost_message_names_its_fault():
-    story, _ = traced_run(PARTITIONED)
-    lost, fault, *_ = why_message(story, story.losses[0].number)
+    trace, _ = traced_run(PARTITIONED)
+    lost, fault, *_ = why_message(trace, trace.losses[0].number)
     assert (lost.cause, lost.fault, fault.fault) == ("cut", 1, 1)
-    assert why_message(story, 10**9) == []
+    assert why_message(trace, 10**9) == []
 
 
 def test_pattern_question_explains_the_newest_match():
-    story, course = traced_run(PARTITIONED)
+    trace, course = traced_run(PARTITIONED)
     pattern = parse_command("why role leader").pattern
-    assert why_newest(story, pattern, PARTITIONED.members, course.world.steps)[0].step == election_wins(story)[-1].step
-    assert why_newest(story, pattern, PARTITIONED.members, 1) == []
+    assert why_newest(trace, pattern, PARTITIONED.members, course.world.steps)[0].step == election_wins(trace)[-1].step
+    assert why_newest(trace, pattern, PARTITIONED.members, 1) == []

@@ -66,15 +66,15 @@ def test_message_can_be_dropped_only_before_delivery() -> None:
 def test_dropped_vote_creates_a_branch_and_keeps_the_original() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"drop m{won.trigger}")
-    story = debugger.run.trace
+    trace = debugger.run.trace
     debugger.answer("to role leader")
-    other = election_wins(story)[1]
+    other = election_wins(trace)[1]
     assert (other.step, other.node) != (won.step, won.node)
     compared = "\n".join(debugger.answer("compare").text)
     assert f"first difference: step {won.step}\n" in compared
     assert re.search(r"\n  b elects its next leader [0-9]+ ms later\n", compared)
     assert f"  b  VoteResponse m{won.trigger} from {won.sender} to {won.node} is lost: dropped by the user" in compared
-    assert [turn for turn in story.turns if turn.step < won.step] == [
+    assert [turn for turn in trace.turns if turn.step < won.step] == [
         turn for turn in traced_run(PARTITIONED)[0].turns if turn.step < won.step
     ]
     debugger.answer("undo")
@@ -116,15 +116,15 @@ def test_drop_and_delay_default_to_the_matched_message() -> None:
     assert (
         debugger_after(PARTITIONED, f"to role leader of {won.node}", "late 30ms")
         .run.find_message(won.trigger)
-        .taken.at_us
+        .received.at_us
         == won.at_us + 30_000
     )
 
 
 def test_matched_message_is_forgotten_after_moving() -> None:
-    story = traced_run(PARTITIONED)[0]
-    won = election_wins(story)[1]
-    assert not any(turn.sender for turn in story.at(won.step + 1))
+    trace = traced_run(PARTITIONED)[0]
+    won = election_wins(trace)[1]
+    assert not any(turn.sender for turn in trace.turns_at(won.step + 1))
     for way in (f"to {won.step}", "step"):
         with pytest.raises(UsageError, match=f"step {won.step + 1} delivers no message: .*step {won.step}, use 'back'"):
             debugger_after(PARTITIONED, f"to role leader of {won.node}", "back", way, "drop")
@@ -199,7 +199,7 @@ def test_delayed_message_is_received_later() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", f"late m{won.trigger} 30ms")
     late = debugger.run.find_message(won.trigger)
-    assert late.taken.at_us == won.at_us + 30_000
+    assert late.received.at_us == won.at_us + 30_000
 
 
 @pytest.mark.parametrize(
@@ -347,9 +347,9 @@ def test_unreachable_position_is_reported(line: str, said: str) -> None:
 
 
 def test_id_of_a_disk_write_or_request_is_not_a_message() -> None:
-    story = traced_run(PARTITIONED)[0]
-    written = next(turn for turn in story.turns if turn.took == DISK)
-    asked = next(turn for turn in story.turns if turn.took == REQUEST)
+    trace = traced_run(PARTITIONED)[0]
+    written = next(turn for turn in trace.turns if turn.input_kind == DISK)
+    asked = next(turn for turn in trace.turns if turn.input_kind == REQUEST)
     with pytest.raises(UsageError, match=f"m{written.trigger} is a disk write on {written.node}, not a message"):
         debugger_after(PARTITIONED, f"to {written.step}", f"drop m{written.trigger}")
     with pytest.raises(UsageError, match=f"m{asked.trigger} is a client request to {asked.node}, not a message"):
@@ -401,4 +401,4 @@ def test_branches_show_standard_words_and_store_released_ones() -> None:
     debugger = debugger_after(PARTITIONED, "to 0.5s", "partition n1 | rest for 1s", "to Heartbeat", "delay 5ms")
     assert [line.split()[2] for line in debugger.run.setup.overrides] == ["cut", "late"]
     assert [line.split(": ")[1].split()[0] for line in debugger.answer("branches").text[1:]] == ["partition", "delay"]
-    assert debugger.answer("branch b").future == "b"
+    assert debugger.answer("branch b").branch == "b"

@@ -84,7 +84,7 @@ async def test_held_message_can_be_dropped(debugger: RecordingDebugger) -> None:
     assert letter.lost is not None
     assert letter.lost.why == "dropped"
     others = [debugger.run.find_message(other) for other in held if other != number]
-    assert all(other is not None and other.taken is not None for other in others), (
+    assert all(other is not None and other.received is not None for other in others), (
         "the other held messages were delivered"
     )
 
@@ -158,11 +158,11 @@ async def test_frozen_processes_exit_when_a_parent_is_killed(killed: str, labs: 
 async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDebugger) -> None:
     run = LiveDebugRun(debugger)
     went = await run.ask("to AppendEntries", 0)
-    held = [row.messages[0] for row in run.view.future.rows if row.kind == HELD]
+    held = [row.messages[0] for row in run.view.branch.rows if row.kind == HELD]
     assert went is not None
     assert held, "several may have been caught at once"
     assert tuple(held) == debugger.held
-    assert (went.message, run.view.future.rows[-1].messages) == (held[0], (held[-1],))
+    assert (went.message, run.view.branch.rows[-1].messages) == (held[0], (held[-1],))
     assert run.view.answer == (), "the diagram already shows it"
     await run.ask("why leader", debugger.run.steps_available)
     assert run.view.reasons
@@ -173,7 +173,7 @@ async def test_screen_shows_held_messages_in_the_last_rows(debugger: RecordingDe
     assert went is not None
     assert went.newest
     assert debugger.view.frozen
-    assert went.step == run.view.future.steps
+    assert went.step == run.view.branch.steps
 
 
 async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> None:
@@ -183,5 +183,5 @@ async def test_screen_reports_a_lost_cluster(debugger: RecordingDebugger) -> Non
     (supervisor,) = [pid for pid in children_of(os.getpid()) if children_of(pid)]
     os.kill(supervisor, signal.SIGKILL)
     await playing
-    assert (run.view.source, run.view.asked) == (STATUS_STOPPED, "the cluster stopped")
+    assert (run.view.source, run.view.command) == (STATUS_STOPPED, "the cluster stopped")
     assert run.view.answer == (debugger.lost,)

@@ -40,23 +40,25 @@ async def test_election_is_traced_back_to_the_leader_crash(labs: Labs) -> None:
     count = len(heard)
     assert view.lab is not None
 
-    story = RunTrace()
-    merger = TraceMerger(story.add, view.lab.at_us)
+    trace = RunTrace()
+    merger = TraceMerger(trace.add, view.lab.at_us)
     for turns in heard:
         merger.add_reports(turns.node, turns.body)
     for event in lab.heard:
         merger.add_event(event)
     merger.settle(now_us())
-    won = next(turn for turn in reversed(election_wins(story)) if turn.node == new)
-    told = "\n".join(map(render, why_turn(story, won)))
+    won = next(turn for turn in reversed(election_wins(trace)) if turn.node == new)
+    told = "\n".join(map(render, why_turn(trace, won)))
     assert f"{new}'s election timer expires" in told
     # On a busy machine, an election or two may fail first. The crash caused the first of them.
     crashed_us = view.nodes[old].since_us - view.lab.at_us
-    later = (turn for turn in story.turns if turn.at_us >= crashed_us)
+    later = (turn for turn in trace.turns if turn.at_us >= crashed_us)
     stood = next(turn for turn in later if (role := turn.change("role")) is not None and role.after == "precandidate")
-    assert f"{old} is down: SIGKILL" in "\n".join(map(render, why_turn(story, stood)))
+    assert f"{old} is down: SIGKILL" in "\n".join(map(render, why_turn(trace, stood)))
     assert not [
-        turn for turn in story.turns if turn.sender and turn.took != "Gossip" and story.message(turn.trigger) is None
+        turn
+        for turn in trace.turns
+        if turn.sender and turn.input_kind != "Gossip" and trace.message(turn.trigger) is None
     ]
 
     await lab.order("put colour red")

@@ -210,12 +210,12 @@ def test_a_repro_takes_no_options_and_a_recording_is_no_repro(repro: Path, capsy
 def recording(tmp_path: Path) -> str:
     """Write the run of CUT as a lab recording."""
     file = str(tmp_path / "drill.flt")
-    story = traced_run(PARTITIONED)[0]
+    trace = traced_run(PARTITIONED)[0]
     journal = Journal(file, lambda why: None)
     journal.write(opened(START_US, nodes=PARTITIONED.members))
-    for event in events(story):
+    for event in events(trace):
         journal.write(event)
-    for node, body in reports(story, PARTITIONED.members):
+    for node, body in reports(trace, PARTITIONED.members):
         journal.turns(CONTROL.encode(TraceBatch(node, body)))
     journal.close()
     return file
@@ -254,8 +254,8 @@ def test_svg_export_has_one_group_per_row(tmp_path: Path) -> None:
         "a browser shrinks what has no size of its own"
     )
     lines = root.findall("{http://www.w3.org/2000/svg}g")
-    story = traced_run(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
-    rows = build_rows(story)
+    trace = traced_run(Setup(seed=4, calm=True, faults=(), steps=1_500))[0]
+    rows = build_rows(trace)
     assert len(lines) == len(rows) + -(-len(rows) // HEADING_INTERVAL), (
         "the names of the nodes stand above, and again now and then"
     )

@@ -46,10 +46,10 @@ _WORDS_AFTER_VERB = {
 }
 
 
-def completions(text: str, nodes: tuple[NodeId, ...], *, living: bool = False) -> tuple[str, ...]:
-    """Return the completions of `text`, including the lab's fault commands. `living` is true for a live cluster."""
+def completions(text: str, nodes: tuple[NodeId, ...], *, is_live: bool = False) -> tuple[str, ...]:
+    """Return the completions of `text`, including the lab's fault commands. `is_live` is true for a live cluster."""
     verb, space, rest = text.partition(" ")
-    matching_verbs = () if space else tuple(word for word in _verbs(living) if word.startswith(text.lower()))
+    matching_verbs = () if space else tuple(word for word in _verbs(is_live) if word.startswith(text.lower()))
     name = debug_commands.command_name(text)
     if matching_verbs or name not in USAGES:
         return matching_verbs or tuple(complete(text, Roster(nodes=nodes, voters=nodes)))
@@ -61,19 +61,19 @@ def complete_pattern(text: str) -> tuple[str, ...]:
     return tuple(word for word in _PATTERNS if word.lower().startswith(text.lower()))
 
 
-def _verbs(living: bool) -> tuple[str, ...]:
+def _verbs(is_live: bool) -> tuple[str, ...]:
     """Return the commands that a live or a simulated run supports."""
-    unsupported = _UNSUPPORTED_LIVE if living else _LIVE_ONLY
+    unsupported = _UNSUPPORTED_LIVE if is_live else _LIVE_ONLY
     return tuple(word for word in USAGES if word not in unsupported)
 
 
-def usage_hints(text: str, *, living: bool = False) -> tuple[PreviewLine, ...]:
+def usage_hints(text: str, *, is_live: bool = False) -> tuple[PreviewLine, ...]:
     """Return the usage hint for a partly typed command, followed by its syntax error if it has one."""
     verb = debug_commands.command_name(text)
     if not verb:
-        return hints(f"{', '.join(_verbs(living))}, or a fault such as crash n3 for 1s")
+        return hints(f"{', '.join(_verbs(is_live))}, or a fault such as crash n3 for 1s")
     if verb not in USAGES:
-        matching_verbs = [word for word in _verbs(living) if word.startswith(verb)]
+        matching_verbs = [word for word in _verbs(is_live) if word.startswith(verb)]
         fault = verb_at(text)
         usage = hints(f"{fault.usage}: {fault.help}") if fault is not None else ()
         return hints(", ".join(matching_verbs)) if matching_verbs else (*usage, *_error_in_line(text))

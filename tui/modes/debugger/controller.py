@@ -57,7 +57,7 @@ class DebuggedRun(Protocol):
 
     view: DebugView
     changed: Callable[[DebugView], None]  # called after every change of `view`
-    began: int  # initially selected step
+    initial_step: int  # initially selected step
 
     async def play(self) -> None: ...
     async def ask(self, line: str, step: int) -> CommandDestination | None: ...
@@ -80,8 +80,8 @@ class DebuggerController(Controller):
             dashboard,
             "debug:",
             label=lambda: ":",
-            offers=lambda text: commands.completions(text, self._view.future.nodes, living=self._view.living),
-            explained=lambda text: commands.usage_hints(text, living=self._view.living),
+            offers=lambda text: commands.completions(text, self._view.branch.nodes, is_live=self._view.is_live),
+            explained=lambda text: commands.usage_hints(text, is_live=self._view.is_live),
             give=lambda line: self.ask(line, read=True),
         )
         self.prompts = {"debug:": self._line.answer, "find:": self._search.answer}
@@ -89,7 +89,7 @@ class DebuggerController(Controller):
             "time-back": partial(self._go_by_message, -1),
             "time-on": partial(self._go_by_message, 1),
             "time-begin": lambda: self._select(row=0, message=0),
-            "time-end": lambda: self._select(row=len(self._rows) - 1, message=0, step=self._view.future.steps),
+            "time-end": lambda: self._select(row=len(self._rows) - 1, message=0, step=self._view.branch.steps),
             "open-row": self._open,
             "to-cause": self._to_cause,
             "to-effect": self._to_effect,
@@ -112,11 +112,11 @@ class DebuggerController(Controller):
     def enter(self) -> None:
         """Start the run and select its initial step. If the run violates an invariant, show the causes."""
         self._dashboard.begin(self._run.play(), "play")
-        if self._view.living:
+        if self._view.is_live:
             self._handlers["time-end"]()
-        elif self._run.began:
-            self.go(self._run.began)
-            if self._view.future.violation:
+        elif self._run.initial_step:
+            self.go(self._run.initial_step)
+            if self._view.branch.violation:
                 self.ask("why violation")
 
     def attach(self, run: DebuggedRun) -> None:
@@ -214,11 +214,11 @@ class DebuggerController(Controller):
     @property
     def _kept_reason(self) -> int:
         """The line to select in the WHY pane after a move: unchanged for a command's output, else the first."""
-        return self._state.reason if self._view.asked else 0
+        return self._state.reason if self._view.command else 0
 
     def go(self, step: int, message: int = 0, hit: int = 0, hits: int = 0) -> None:
         """Select a step that has already run. For a search result, `hit` is its position among `hits` matches."""
-        state = selection.select_step(self._view.future, self._state, step, message)
+        state = selection.select_step(self._view.branch, self._state, step, message)
         self._store.act(r.StateChanged(replace(state, reason=self._kept_reason, hit=hit, hits=hits)))
 
     def move(self, by: int) -> None:
@@ -250,7 +250,7 @@ class DebuggerController(Controller):
         elif self._store.ui.zoom:
             self._store.act(r.FlagToggled("zoom"))
             self._focus_pane(DIAGRAM)
-        elif self._view.asked:
+        elif self._view.command:
             self._run.clear_output()
             self._focus_pane(DIAGRAM)
         elif self._store.ui.pane != DIAGRAM:
@@ -260,7 +260,7 @@ class DebuggerController(Controller):
         elif (fold := self._enclosing_fold()) is not None:
             opened = tuple(step for step in self._state.opened if step != fold)
             self._store.act(
-                r.StateChanged(selection.select_step(self._view.future, replace(self._state, opened=opened), fold, -1))
+                r.StateChanged(selection.select_step(self._view.branch, replace(self._state, opened=opened), fold, -1))
             )
         elif self._store.ui.filter:
             self._store.act(r.FilterChanged(""))
@@ -271,7 +271,7 @@ class DebuggerController(Controller):
     def _enclosing_fold(self) -> int | None:
         """Return the first step of the expanded fold that contains the selected row, or None."""
         row = selection.row(self._view, self._store.ui)
-        folds = (fold for fold in self._view.future.rows if fold.kind == FOLD and fold.step in self._state.opened)
+        folds = (fold for fold in self._view.branch.rows if fold.kind == FOLD and fold.step in self._state.opened)
         return next((fold.step for fold in folds if any(inner is row for inner in fold.inside)), None)
 
     def _go_by_message(self, by: int) -> None:
@@ -296,7 +296,7 @@ class DebuggerController(Controller):
         ui = self._store.ui
         row = selection.row(view, ui)
         why_focused = self._dashboard.pane() == "reasons"
-        if why_focused and (view.asked or row is None or row.kind != FOLD):
+        if why_focused and (view.command or row is None or row.kind != FOLD):
             if reasons := related.why_entries(view, ui):
                 reason = reasons[min(self._state.reason, len(reasons) - 1)]
                 self._focus_pane(DIAGRAM)
@@ -308,7 +308,7 @@ class DebuggerController(Controller):
             self._store.act(r.FlagToggled("zoom"))
 
     def _order_by_side(self) -> None:
-        if shown_nodes.partitions(self._view.future):
+        if shown_nodes.partitions(self._view.branch):
             self._store.act(r.StateChanged(replace(self._state, by_side=not self._state.by_side)))
         else:
             self.show_notice("this run has no partition to sort the nodes by")
@@ -316,7 +316,7 @@ class DebuggerController(Controller):
     def _show_voters(self) -> None:
         view = self._view
         ui = self._store.ui
-        if len(shown_nodes.voters(view.future)) < len(view.future.nodes):
+        if len(shown_nodes.voters(view.branch)) < len(view.branch.nodes):
             self._store.act(r.StateChanged(replace(self._state, voters=not shown_nodes.only_voters(view, ui))))
         else:
             self.show_notice("all nodes are voters: there are none to hide")
@@ -356,9 +356,9 @@ class DebuggerController(Controller):
 
     def _ask_why(self) -> None:
         """Focus the WHY pane. If it is already focused, replace a command's output with the selected row's causes."""
-        branch = self._view.future
+        branch = self._view.branch
         row = selection.row(self._view, self._store.ui)
-        if self._view.asked and self._dashboard.pane() != "reasons":
+        if self._view.command and self._dashboard.pane() != "reasons":
             pass
         elif row is not None and is_violation_row(row):
             self.ask("why violation", read=True)
@@ -387,7 +387,7 @@ class DebuggerController(Controller):
 
     async def _run_command(self, line: str, *, read: bool) -> None:
         """Run a command, select its destination, and run the new branch if the command switched branches."""
-        previous_branch = self._view.now
+        previous_branch = self._view.current_name
         answer = self._view.answer
         try:
             destination = await self._run.ask(line, selection.step(self._view, self._store.ui))
@@ -400,11 +400,11 @@ class DebuggerController(Controller):
             self.go(destination.step, destination.message)
         if self._view.answer is not answer:
             self._store.act(r.StateChanged(replace(self._state, reason=0)))
-            if read and self._view.asked:
+            if read and self._view.command:
                 self._focus_pane(WHY)
-        if destination is not None and not self._view.asked and self._dashboard.pane() == "reasons":
+        if destination is not None and not self._view.command and self._dashboard.pane() == "reasons":
             self._focus_pane(DIAGRAM)  # the command only moved the selection
-        if self._view.now != previous_branch:
+        if self._view.current_name != previous_branch:
             await self._run.play()
 
     def _toggle_freeze(self) -> None:
@@ -430,7 +430,7 @@ class DebuggerController(Controller):
             live_notice = "a live cluster has no branches to compare"
             self.show_notice(
                 live_notice
-                if self._view.living
+                if self._view.is_live
                 else "no branch to compare with: press d to drop the selected message in a new branch"
             )
             return
@@ -441,7 +441,7 @@ class DebuggerController(Controller):
             self._run.clear_output()
 
     def _undo(self) -> None:
-        if self._view.future.parent or self._view.living:
+        if self._view.branch.parent or self._view.is_live:
             self.ask("undo")
         else:
             self.show_notice("nothing to undo: this is the original run")

@@ -47,8 +47,8 @@ def _reject_export(name: str, data: bytes) -> None:
 
 
 class _TraceReader(ReadOnlyDebugger[RecordedRun]):
-    def unsupported_reason(self, asked: debug_commands.DebuggerCommand) -> str:
-        if isinstance(asked, debug_commands.Break | debug_commands.Drop):
+    def unsupported_reason(self, command: debug_commands.DebuggerCommand) -> str:
+        if isinstance(command, debug_commands.Break | debug_commands.Drop):
             return "breakpoints and dropped messages need faultline debug --live; here, f freezes and resumes the lab"
         return "this command needs a simulated run: faultline debug SEED"
 
@@ -73,7 +73,7 @@ class LabTimeline(DebugRun):
         self._reader = _TraceReader(_run_from(lab(), self._merged_us), _reject_export)
         self._diagram = Diagram(self._reader.run.trace)
         super().__init__(self._reader, "")
-        self.view = replace(self.view, living=True)
+        self.view = replace(self.view, is_live=True)
 
     def restart(self) -> None:
         """Start a new trace with the next report. A suspended dashboard receives neither events nor messages."""
@@ -114,7 +114,7 @@ class LabTimeline(DebugRun):
         while True:
             began_s = time.monotonic()
             await self.refresh()
-            waits_for_first = self._is_shown() and not self.view.future.rows
+            waits_for_first = self._is_shown() and not self.view.branch.rows
             busy_s = time.monotonic() - began_s
             await asyncio.sleep(
                 FIRST_DRAW_S if waits_for_first else max(REDRAW_S, _TIME_SHARE * busy_s if self._is_shown() else 0)
@@ -129,12 +129,12 @@ class LabTimeline(DebugRun):
                 self._reader.run.settle(self._merged_us)
                 await asyncio.sleep(0)
             run = self._reader.run
-            branch = self.view.future
+            branch = self.view.branch
             if view.closed:
                 run.settle(END_OF_TIME_US)
             if not self._is_shown():
                 return
-            if run.steps_available != branch.steps or run.trace is not branch.story:
+            if run.steps_available != branch.steps or run.trace is not branch.trace:
                 self._update_view(**await asyncio.to_thread(self._rebuild_branches))
             if (state := self._describe_state()) != self.view.source:
                 self._update_view(source=state)
@@ -151,8 +151,8 @@ class LabTimeline(DebugRun):
         run = self._reader.run
         if self._diagram.trace is not run.trace:  # the trace was restarted, or its older half was discarded
             self._diagram = Diagram(run.trace)
-        branch = build_branch(run, picture=self._diagram)
-        return {"futures": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
+        branch = build_branch(run, diagram=self._diagram)
+        return {"branches": (replace(branch, rows=_without_initial_starts(branch.rows)),)}
 
     async def ask(self, line: str, step: int) -> Destination | None:
         """Answer a query about the trace, or pass a lab command on. Raise `UsageError` for anything else."""
@@ -183,12 +183,11 @@ def _run_from(view: ClusterView, began_us: Micros) -> RecordedRun:
 
 def _without_initial_starts(rows: tuple[DiagramRow, ...]) -> tuple[DiagramRow, ...]:
     """Hide the process states that `_run_from` made up for running nodes, which would read as restarts."""
-    initial = list(takewhile(lambda row: row.happenings and not row.at_us, rows))
+    initial = list(takewhile(lambda row: row.events and not row.at_us, rows))
     cleaned = (
-        replace(row, happenings=tuple(event for event in row.happenings if not is_first_start(event)))
-        for row in initial
+        replace(row, events=tuple(event for event in row.events if not is_first_start(event))) for row in initial
     )
-    return (*(row for row in cleaned if row.happenings), *rows[len(initial) :])
+    return (*(row for row in cleaned if row.events), *rows[len(initial) :])
 
 
 def load_recorded_timeline(path: str) -> DebugRun:

@@ -40,23 +40,25 @@ class LiveDebugRun:
         self._drawing = Lock()  # `ask` and `play` may redraw at the same time
         self._diagram = Diagram(debugger.run.trace)
         self.changed: Callable[[DebugView], None] = lambda view: None
-        self.view = DebugView(source=STATUS_FROZEN, futures=(self._build_branch(),), living=True)
-        self.began = debugger.step  # initially selected step
+        self.view = DebugView(source=STATUS_FROZEN, branches=(self._build_branch(),), is_live=True)
+        self.initial_step = debugger.step  # initially selected step
 
     async def play(self) -> None:
         """Keep the diagram and the status up to date until canceled or until the cluster stops."""
         while not self._debugger.lost:
             wait_s = _REDRAW_S
-            if self._debugger.run.steps_available != self.view.future.steps:
+            if self._debugger.run.steps_available != self.view.branch.steps:
                 began_s = time.monotonic()
-                self._update_view(futures=(await asyncio.to_thread(self._build_branch),))
+                self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
                 wait_s = max(wait_s, _TIME_SHARE * (time.monotonic() - began_s))
             frozen_s = self._debugger.view.stood_us // SECOND
             source = f"{STATUS_FROZEN} {frozen_s} s" if self._debugger.view.frozen else STATUS_RUNNING
             if source != self.view.source:
                 self._update_view(source=source)
             await asyncio.sleep(wait_s)
-        self._update_view(source=STATUS_STOPPED, asked="the cluster stopped", answer=(self._debugger.lost,), reasons=())
+        self._update_view(
+            source=STATUS_STOPPED, command="the cluster stopped", answer=(self._debugger.lost,), reasons=()
+        )
 
     def _build_branch(self) -> Branch:
         """Build the branch view, with a new diagram if the trace has discarded its oldest steps."""
@@ -72,7 +74,7 @@ class LiveDebugRun:
 
     def clear_output(self) -> None:
         """Clear the output of the last command."""
-        if self.view.asked:
+        if self.view.command:
             self._update_view(**NO_ANSWER)
 
     def cancel_command(self) -> bool:
@@ -89,7 +91,12 @@ class LiveDebugRun:
         command = debug_commands.parse_command(line)
         debugger = self._debugger
         self._update_view(
-            busy=line, **({"ends": True, **NO_ANSWER} if isinstance(command, _RESUMING_COMMANDS) else {"ends": False})
+            busy=line,
+            **(
+                {"is_cancelable": True, **NO_ANSWER}
+                if isinstance(command, _RESUMING_COMMANDS)
+                else {"is_cancelable": False}
+            ),
         )
         try:
             async with self._busy:
@@ -98,7 +105,7 @@ class LiveDebugRun:
                 ):
                     debugger.step = min(step, debugger.run.steps_available)
                 answer = await debugger.execute(line)
-                self._update_view(futures=(await asyncio.to_thread(self._build_branch),))
+                self._update_view(branches=(await asyncio.to_thread(self._build_branch),))
         except OSError as error:
             raise EnvironmentFailed(f"{error.filename}: {error.strerror}") from error
         finally:
@@ -109,7 +116,7 @@ class LiveDebugRun:
         else:
             hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
             self._update_view(
-                asked=line,
+                command=line,
                 answer=answer.text,
                 reasons=answer.reasons if isinstance(command, debug_commands.Why) else hits,
             )

@@ -26,7 +26,7 @@ from tui.modes.debugger.blame_process import BlameWorker
 from tui.modes.debugger.view import Branch, DebugView
 
 STEPS_PER_SLICE = 400  # about 20 ms
-NO_ANSWER: Final[dict[str, object]] = {"asked": "", "answer": (), "reasons": ()}
+NO_ANSWER: Final[dict[str, object]] = {"command": "", "answer": (), "reasons": ()}
 # Enough to include an election. After that, the diagram is rebuilt whenever the number of steps has doubled.
 STEPS_BEFORE_FIRST_DRAWING = 1_600
 
@@ -44,17 +44,17 @@ class DebugRun:
 
     Args:
         source: Description of the run, for the title bar.
-        said: A message to show as the initial output.
+        notice: A message to show as the initial output.
     """
 
-    def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, said: str = "") -> None:
+    def __init__(self, debugger: ReadOnlyDebugger[Any], source: str, notice: str = "") -> None:
         self._debugger = debugger
         self._branches: dict[str, Branch] = {}
         self._debugger_lock = asyncio.Lock()
         self._blame = BlameWorker()
         self.changed: Callable[[DebugView], None] = lambda view: None
-        self.view = DebugView(source=source, asked=source if said else "", answer=(said,) if said else ())
-        self.began = debugger.step  # initially selected step
+        self.view = DebugView(source=source, command=source if notice else "", answer=(notice,) if notice else ())
+        self.initial_step = debugger.step  # initially selected step
         self._update_view(**self._rebuild_branches())
 
     # ---- the run ------------------------------------------------------------------------------------------------
@@ -77,7 +77,7 @@ class DebugRun:
             cached = self._branches.get(name)
             if cached is None or cached.steps != run.steps_available or cached.over != run.over:
                 self._branches[name] = build_branch(run)
-        return {"futures": tuple(self._branches.values()), "now": self._debugger.run.name}
+        return {"branches": tuple(self._branches.values()), "current_name": self._debugger.run.name}
 
     def _update_view(self, **fields: object) -> None:
         self.view = replace(self.view, **fields)
@@ -85,7 +85,7 @@ class DebugRun:
 
     def clear_output(self) -> None:
         """Clear the output of the last command."""
-        if self.view.asked:
+        if self.view.command:
             self._update_view(**NO_ANSWER)
 
     # ---- commands -----------------------------------------------------------------------------------------------
@@ -96,7 +96,7 @@ class DebugRun:
         Raises `UsageError`, and `EnvironmentFailed` for a file that cannot be written.
         """
         command = debug_commands.parse_command(line)
-        self._update_view(busy=line, ends=isinstance(command, debug_commands.Blame))
+        self._update_view(busy=line, is_cancelable=isinstance(command, debug_commands.Blame))
         try:
             async with self._debugger_lock:
                 blame_answer = None
@@ -124,41 +124,41 @@ class DebugRun:
         """Execute a command and return its destination and view fields. `blame_answer` is a precomputed result."""
         debugger = self._debugger
         debugger.step = min(step, debugger.run.steps_available)
-        if isinstance(command, debug_commands.GoTo) and command.place.pattern is not None:
-            hit = next((hit for hit in debugger.run.hits(command.place.pattern, step) if hit.step > step), None)
+        if isinstance(command, debug_commands.GoTo) and command.position.pattern is not None:
+            hit = next((hit for hit in debugger.run.hits(command.position.pattern, step) if hit.step > step), None)
             if hit is not None:
                 return Destination(hit.step, hit.message), {}
         if isinstance(command, debug_commands.Drop | debug_commands.DelayMessage) and command.message:
             debugger.answer(f"to m{command.message}")  # just before its delivery
         branch_name = debugger.run.name
-        answer = debugger.answer(line) if blame_answer is None else replace(blame_answer, future=branch_name)
+        answer = debugger.answer(line) if blame_answer is None else replace(blame_answer, branch=branch_name)
         if isinstance(command, debug_commands.GoTo | debug_commands.Move | debug_commands.Continue):
             number = (
-                command.place.number
-                if isinstance(command, debug_commands.GoTo) and command.place.kind == "message"
+                command.position.number
+                if isinstance(command, debug_commands.GoTo) and command.position.kind == "message"
                 else 0
             )
             return Destination(answer.step + bool(number), number), {}
-        if answer.future != branch_name:
+        if answer.branch != branch_name:
             next_step = answer.step + isinstance(command, debug_commands.Drop | debug_commands.DelayMessage)
             return Destination(next_step, getattr(command, "message", 0)), NO_ANSWER
         text = answer.text[answer.summary_line :]
         hits = tuple([Reason(hit.step, hit.text, hit.message) for hit in answer.hits])
         output: dict[str, object] = {
-            "asked": line,
+            "command": line,
             "answer": text,
             "reasons": answer.reasons if isinstance(command, debug_commands.Why) else hits,
         }
         return Destination(answer.step) if answer.step != step else None, output
 
 
-def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagram | None = None) -> Branch:
+def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), diagram: Diagram | None = None) -> Branch:
     """Build the view of a branch, as far as it has run.
 
-    `held` lists the messages held at a breakpoint. `picture` is an earlier diagram of the same trace to extend.
+    `held` lists the messages held at a breakpoint. `diagram` is an earlier diagram of the same trace to extend.
     """
     violation = run.violation
-    rows = (picture or Diagram(run.trace)).rows()
+    rows = (diagram or Diagram(run.trace)).rows()
     rows += tuple(
         [
             DiagramRow(HELD, run.steps_available, run.steps_available, run.at_us(run.steps_available), (number,))
@@ -167,7 +167,7 @@ def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagra
     )
     return Branch(
         name=run.name,
-        story=run.trace,
+        trace=run.trace,
         nodes=run.nodes,
         rows=rows,
         messages=sum([row.count for row in rows]),
@@ -176,7 +176,7 @@ def build_branch(run: DebuggableRun, held: tuple[int, ...] = (), picture: Diagra
         length_us=run.at_us(run.steps_available),
         at_us=run.at_us,
         parent=run.parent,
-        began=run.fork_step,
-        deed=run.branch_command,
+        fork_step=run.fork_step,
+        fork_command=run.branch_command,
         violation="" if violation is None else violation_text(violation.light, violation.evidence),
     )

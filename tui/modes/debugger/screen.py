@@ -51,7 +51,7 @@ class TimeScreen(ModeScreen):
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
         assert isinstance(view, DebugView)
         branches = compared_branches(view, ui)
-        has_output = bool(view.asked)
+        has_output = bool(view.command)
         if (branches is None) != (self._compared is None) or has_output != self.has_class("-answers"):
             self._layout_key = ()
         self._compared = branches
@@ -76,10 +76,10 @@ class TimeScreen(ModeScreen):
         assert isinstance(view, DebugView)
         if pane in ("diagram", "other") and self._compared is not None:
             shown = self._compared[pane == "other"]
-            return ((f"  {shown.name}  ", "accent"), (shown.deed or "original run", "text"))
+            return ((f"  {shown.name}  ", "accent"), (shown.fork_command or "original run", "text"))
         if pane == "diagram":
-            rows = len(view.future.rows)
-            messages = view.future.messages
+            rows = len(view.branch.rows)
+            messages = view.branch.messages
             return ((f"  {rows:,} row{'s' * (rows != 1)} for {messages:,} message{'s' * (messages != 1)}", "dim"),)
         return self._why_key_hints() if pane == "reasons" and self._why_has_entries else ()
 

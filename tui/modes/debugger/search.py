@@ -73,7 +73,7 @@ class SearchController:
         for index, inclusive in enumerate(queued):
             if not self._go_to(1, inclusive=inclusive):
                 view = self._store.get(DebugView)
-                self._queued = queued[index:] if not view.future.over and not view.living else ()
+                self._queued = queued[index:] if not view.branch.over and not view.is_live else ()
                 return
 
     def _go_to(self, by: int, *, inclusive: bool = False) -> bool:
@@ -84,7 +84,7 @@ class SearchController:
         selected_step = selection.step(view, self._store.ui)
         try:
             targets = (
-                [(hit.step, hit.message) for hit in matches.find_matches(view.future, text)]
+                [(hit.step, hit.message) for hit in matches.find_matches(view.branch, text)]
                 if text
                 else self._elections_and_faults()
             )
@@ -109,19 +109,19 @@ class SearchController:
             return True
         subject = f"match for '{text}'" if text else "election or fault"
         yet = ""
-        if by > 0 and not view.future.over:
-            yet = " yet" if view.living else " yet: the simulation is still running"
+        if by > 0 and not view.branch.over:
+            yet = " yet" if view.is_live else " yet: the simulation is still running"
         self._navigator.show_notice(f"no {subject} {'after' if by > 0 else 'before'} this step{yet}")
         return False
 
     def _elections_and_faults(self) -> list[tuple[int, int]]:
         """Return the step and message number of every leader election and fault."""
         targets = []
-        for row in self._store.get(DebugView).future.rows:
+        for row in self._store.get(DebugView).branch.rows:
             elections = [
                 turn for turn in row.turns if (role := turn.change("role")) is not None and role.after == "leader"
             ]
-            if row.kind == FAULT and not all(map(is_first_start, row.happenings)):
+            if row.kind == FAULT and not all(map(is_first_start, row.events)):
                 targets.append((row.step, 0))
             elif elections:
                 targets.append((elections[0].step, elections[0].trigger if row.messages else 0))

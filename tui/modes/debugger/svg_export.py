@@ -34,7 +34,7 @@ def export_svg(trace: RunTrace, first: int, last: int) -> Export:
     diagram_rows = rows_between(build_rows(trace), first, last)
     nodes = tuple(sorted_by_number({turn.node for turn in trace.turns}))
     lines = render_all_rows(
-        Branch(name="a", story=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last), WIDTH
+        Branch(name="a", trace=trace, nodes=nodes, rows=tuple(diagram_rows[:ROWS_MAX]), steps=last), WIDTH
     )
     omitted = max(0, len(diagram_rows) - ROWS_MAX)
     if omitted:

@@ -161,14 +161,14 @@ class TimelineTab:
         old = self._store.get(DebugView)
         ui = self._store.ui
         state = selection.debugger_state(ui)
-        if new.future is old.future:
+        if new.branch is old.branch:
             return state
         at_end = selection.selected_index(old, ui) >= len(selection.visible_rows(old, ui)) - 1
-        if at_end and not (ui.zoom or new.asked or new.busy or state.hit):
+        if at_end and not (ui.zoom or new.command or new.busy or state.hit):
             return replace(
-                state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.future.steps
+                state, row=max(0, len(selection.visible_rows(new, ui)) - 1), message=0, step=new.branch.steps
             )
-        if new.future.story is not old.future.story:
-            step = min(selection.step(old, ui), new.future.steps)
-            return selection.select_step(new.future, replace(state, opened=(), hit=0), step)
+        if new.branch.trace is not old.branch.trace:
+            step = min(selection.step(old, ui), new.branch.steps)
+            return selection.select_step(new.branch, replace(state, opened=(), hit=0), step)
         return state

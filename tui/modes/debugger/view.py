@@ -21,18 +21,18 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         name: "a" for the original run.
-        story: The trace of the branch.
+        trace: The trace of the branch.
         rows: The rows of its sequence diagram.
         steps: Number of steps run so far.
         at_us: Returns the time of a step.
         over: Whether the branch has run to its end.
-        began: The step of `parent` after which this branch diverges.
-        deed: The command that created this branch.
+        fork_step: The step of `parent` after which this branch diverges.
+        fork_command: The command that created this branch.
         violation: The invariant violation at the last step, with its evidence; "" if there is none so far.
     """
 
     name: str
-    story: RunTrace
+    trace: RunTrace
     nodes: tuple[NodeId, ...] = ()
     rows: tuple[DiagramRow, ...] = ()
     messages: int = 0  # total over all rows
@@ -41,8 +41,8 @@ class Branch(msgspec.Struct, frozen=True, eq=False, kw_only=True):
     at_us: Callable[[int], Micros] = lambda step: 0
     over: bool = False
     parent: str = ""
-    began: int = 0
-    deed: str = ""
+    fork_step: int = 0
+    fork_command: str = ""
     violation: str = ""
 
 
@@ -51,39 +51,39 @@ class DebugView(ModeView, frozen=True, eq=False, kw_only=True):
 
     Attributes:
         source: Description of the run, for the title bar.
-        futures: The branches.
-        now: Name of the current branch.
-        asked: The last command.
+        branches: The branches.
+        current_name: Name of the current branch.
+        command: The last command.
         answer: Its output.
         reasons: The same output as steps to jump to, if it lists any.
         busy: The command that is running.
     """
 
     source: str = ""
-    futures: tuple[Branch, ...] = (Branch(name="a", story=RunTrace()),)
-    now: str = "a"
-    asked: str = ""
+    branches: tuple[Branch, ...] = (Branch(name="a", trace=RunTrace()),)
+    current_name: str = "a"
+    command: str = ""
     answer: tuple[str, ...] = ()
     reasons: tuple[Reason, ...] = ()
     busy: str = ""
-    ends: bool = False  # whether esc cancels the running command
-    living: bool = False  # a live cluster, which has only one branch
+    is_cancelable: bool = False  # whether esc cancels the running command
+    is_live: bool = False  # a live cluster, which has only one branch
 
     @property
-    def future(self) -> Branch:
+    def branch(self) -> Branch:
         """The current branch."""
-        return self.named(self.now) or self.futures[0]
+        return self.named(self.current_name) or self.branches[0]
 
     def named(self, name: str) -> Branch | None:
         """Return the branch called `name`, or None."""
-        return next((branch for branch in self.futures if branch.name == name), None)
+        return next((branch for branch in self.branches if branch.name == name), None)
 
     @property
     def other(self) -> Branch | None:
         """The branch to compare with: the parent, else the newest other branch."""
-        current = self.future
+        current = self.branch
         return self.named(current.parent) or next(
-            (branch for branch in reversed(self.futures) if branch is not current), None
+            (branch for branch in reversed(self.branches) if branch is not current), None
         )
 
 

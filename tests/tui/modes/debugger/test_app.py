@@ -51,7 +51,7 @@ async def test_command_output_is_fully_visible(size: tuple[int, int]) -> None:
         await pilot.press(
             "colon", *("space" if character == " " else character for character in "why commit 21 of n1"), "enter"
         )
-        while not app.store.get(DebugView).asked:
+        while not app.store.get(DebugView).command:
             await pilot.pause()
         await painted(pilot)
         assert "reasons" in visible(app)
@@ -77,7 +77,7 @@ async def test_escape_cancels_slow_command() -> None:
             await pilot.pause()
         await painted(pilot)
         assert "canceled" in text_of(app, "narrator")
-        assert not app.store.get(DebugView).asked
+        assert not app.store.get(DebugView).command
 
 
 async def test_comparison_shows_and_hides_second_diagram() -> None:

@@ -7,12 +7,12 @@ import pytest
 from tui.modes.debugger.commands import completions, usage_hints
 
 
-@pytest.mark.parametrize(("living", "offered", "left_out"), [(True, "break", "blame"), (False, "blame", "break")])
-def test_completion_offers_only_supported_commands(living: bool, offered: str, left_out: str) -> None:
-    words = usage_hints("", living=living)[0].text.split(", ")
+@pytest.mark.parametrize(("is_live", "offered", "left_out"), [(True, "break", "blame"), (False, "blame", "break")])
+def test_completion_offers_only_supported_commands(is_live: bool, offered: str, left_out: str) -> None:
+    words = usage_hints("", is_live=is_live)[0].text.split(", ")
     assert offered in words
     assert left_out not in words
-    assert set(completions("b", (), living=living)) & {"break", "blame"} == {offered}
+    assert set(completions("b", (), is_live=is_live)) & {"break", "blame"} == {offered}
 
 
 def test_completion_offers_standard_words_and_explains_released_ones() -> None:

@@ -92,7 +92,7 @@ def driver() -> Iterator[Driver]:
     run = _shared_run()
     yield Driver(run)
     run.clear_output()
-    if len(run.view.futures) > 1:
+    if len(run.view.branches) > 1:
         _shared_run.cache_clear()
 
 
@@ -123,12 +123,12 @@ def test_cause_of_vote_is_its_request(driver: Driver) -> None:
     driver.press("c")
     request = selection.turn(driver.row, selection.message(driver.store.get(DebugView), driver.store.ui))
     assert request is not None
-    assert (request.node, request.took, request.sender) == (won.sender, "RequestVote", won.node)
+    assert (request.node, request.input_kind, request.sender) == (won.sender, "RequestVote", won.node)
 
 
 def test_effect_key_jumps_to_first_effect(driver: Driver) -> None:
     driver.press("n", "e")
-    assert {turn.took for turn in driver.row.turns} == {"AppendEntries"}
+    assert {turn.input_kind for turn in driver.row.turns} == {"AppendEntries"}
 
 
 def test_effect_of_partition_is_the_next_election(driver: Driver) -> None:
@@ -148,8 +148,8 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
     driver.press("n")
     vote = selection.message(driver.store.get(DebugView), driver.store.ui)
     driver.press("d")
-    future = driver.store.get(DebugView).future
-    assert (future.name, future.parent, future.deed) == ("b", "a", f"drop m{vote}")
+    future = driver.store.get(DebugView).branch
+    assert (future.name, future.parent, future.fork_command) == ("b", "a", f"drop m{vote}")
     assert future.over
     assert (driver.row.kind, driver.row.messages) == (LOSS, (vote,))
     driver.press("d")
@@ -186,7 +186,7 @@ def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> 
 
 def test_end_key_selects_last_step(driver: Driver) -> None:
     driver.press("end")
-    future = driver.store.get(DebugView).future
+    future = driver.store.get(DebugView).branch
     assert (driver.step, selection.at_us(driver.store.get(DebugView), driver.store.ui)) == (
         future.steps,
         future.length_us,
@@ -202,17 +202,17 @@ def test_typed_commands_match_batch_mode(driver: Driver) -> None:
     assert driver.store.get(DebugView).answer[0].startswith("n4  leader, term 2")
     driver.press("colon")
     driver.type("crash leader for 1s")
-    assert driver.store.get(DebugView).future.deed == "crash leader for 1s"
+    assert driver.store.get(DebugView).branch.fork_command == "crash leader for 1s"
     driver.press("home", "n")
     vote = selection.message(driver.store.get(DebugView), driver.store.ui)
     driver.press("colon")
     driver.type("late 2ms")
-    assert driver.store.get(DebugView).future.deed == f"delay m{vote} 2ms"
+    assert driver.store.get(DebugView).branch.fork_command == f"delay m{vote} 2ms"
 
 
 def test_listed_causes_jump_to_their_steps(driver: Driver) -> None:
     driver.press("n", "w", "down", "down", "enter")
-    assert {turn.took for turn in driver.row.turns} == {"PreVoteResponse"}
+    assert {turn.input_kind for turn in driver.row.turns} == {"PreVoteResponse"}
     assert driver.store.ui.pane == 1
 
 
@@ -229,7 +229,7 @@ def test_command_output_gets_focus_and_stays_until_closed(driver: Driver) -> Non
     driver.press("w", "up")
     assert (driver.pane(), selection.debugger_state(driver.store.ui).reason) == ("reasons", len(answer) - 2)
     driver.press("escape")
-    assert (driver.pane(), driver.store.get(DebugView).asked) == ("diagram", "")
+    assert (driver.pane(), driver.store.get(DebugView).command) == ("diagram", "")
 
 
 def test_arrow_keys_return_to_diagram_when_why_pane_is_empty(driver: Driver) -> None:
@@ -255,7 +255,7 @@ def test_switching_branch_clears_command_output(driver: Driver) -> None:
     driver.press("n", "colon")
     driver.type("show leader")
     driver.press("d")
-    assert (driver.store.get(DebugView).now, driver.store.get(DebugView).asked) == ("b", "")
+    assert (driver.store.get(DebugView).now, driver.store.get(DebugView).command) == ("b", "")
 
 
 def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
@@ -295,7 +295,7 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
 
 def test_escape_closes_output_then_comparison(driver: Driver) -> None:
     driver.press("n", "d", "v", "escape")
-    assert driver.store.get(DebugView).asked == ""
+    assert driver.store.get(DebugView).command == ""
     assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is not None
     driver.press("escape")
     assert aligned.compared_branches(driver.store.get(DebugView), driver.store.ui) is None
@@ -307,8 +307,8 @@ def test_failing_run_opens_at_violation_and_blame_jumps_to_culprit_step() -> Non
     debugger.to_violation()
     driver = Driver(DebugRun(debugger, "repro.json"))
     assert driver.step == debugger.run.steps_available
-    assert driver.store.get(DebugView).asked == "why violation"
-    assert driver.store.get(DebugView).future.violation in driver.store.get(DebugView).answer[0]
+    assert driver.store.get(DebugView).command == "why violation"
+    assert driver.store.get(DebugView).branch.violation in driver.store.get(DebugView).answer[0]
     driver.press("colon")
     driver.type("blame")
     assert f"step {driver.step}," in driver.store.get(DebugView).answer[0]
@@ -329,12 +329,12 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
     stands = driver.step
     driver.press("colon")
     driver.type("crash leader for 1s")
-    future = driver.store.get(DebugView).future
-    assert future.began == stands
+    future = driver.store.get(DebugView).branch
+    assert future.fork_step == stands
     assert driver.step == stands
     driver.press("n")
     assert abs(driver.row.at_us - 500_000) < 5_000
-    assert "crash" in explain_row(future.story, driver.row)
+    assert "crash" in explain_row(future.trace, driver.row)
 
 
 def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:
@@ -351,7 +351,7 @@ def test_time_matches_selected_step_even_without_a_row(driver: Driver) -> None:
     driver.type("to 0.5s")
     at_us = selection.at_us(driver.store.get(DebugView), driver.store.ui)
     assert at_us > driver.row.at_us
-    assert driver.run.view.future.at_us(driver.step) == at_us <= 500_000 < driver.run.view.future.at_us(driver.step + 1)
+    assert driver.run.view.branch.at_us(driver.step) == at_us <= 500_000 < driver.run.view.branch.at_us(driver.step + 1)
 
 
 def test_why_key_without_causes_shows_notice(driver: Driver) -> None:
@@ -363,7 +363,7 @@ def test_why_key_without_causes_shows_notice(driver: Driver) -> None:
 
 
 def test_enter_expands_fold_from_why_pane(driver: Driver) -> None:
-    fold = next(place for place, row in enumerate(driver.store.get(DebugView).future.rows) if row.kind == FOLD)
+    fold = next(place for place, row in enumerate(driver.store.get(DebugView).branch.rows) if row.kind == FOLD)
     driver.press(*["down"] * fold, "tab", "tab")
     assert driver.pane() == "reasons"
     driver.press("enter")

@@ -20,7 +20,7 @@ class FrozenDebugger:
         self.view = SimpleNamespace(frozen=True, stood_us=0)
 
     async def execute(self, line: str) -> Answer:
-        return Answer(step=0, at_us=0, future="a", text=(f"{line}: done",))
+        return Answer(step=0, at_us=0, branch="a", text=(f"{line}: done",))
 
 
 def test_resuming_clears_command_output() -> None:

@@ -56,7 +56,7 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for seen, view in views().items():
         for row in (0, 4, 6, 10, 10_000):
-            opened = (view.future.rows[-1].step,) if view.future.rows and row == 10 else ()
+            opened = (view.branch.rows[-1].step,) if view.branch.rows and row == 10 else ()
             for ascii in (False, True):
                 ui = ui_state(DebuggerState(row=row, opened=opened, reason=3), screen="time", ascii=ascii, pane=3)
                 for width, height in sizes:
@@ -72,9 +72,9 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
 
 
 def test_narrator_explains_election() -> None:
-    future = views()["cut"].future
-    assert explain_row(future.story, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
-    sentences = [explain_row(future.story, row) for row in future.rows[2:8]]
+    future = views()["cut"].branch
+    assert explain_row(future.trace, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
+    sentences = [explain_row(future.trace, row) for row in future.rows[2:8]]
     assert sentences == [
         "n1's election timer expires (first election). "
         "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
@@ -92,13 +92,13 @@ def test_narrator_explains_election() -> None:
 
 
 def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
-    future = finished_debug_run(Setup(seed=4, steps=1_000)).view.future
+    future = finished_debug_run(Setup(seed=4, steps=1_000)).view.branch
     decides = next(
         row
         for row in future.rows
         if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
     )
-    assert explain_row(future.story, decides) == (
+    assert explain_row(future.trace, decides) == (
         "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
     )
 
@@ -122,8 +122,8 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
 )
 def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) -> None:
     """In the second run, n1 receives three requests."""
-    future = finished_debug_run(setup).view.future
-    assert any(explain_row(future.story, row).startswith(said) for row in future.rows)
+    future = finished_debug_run(setup).view.branch
+    assert any(explain_row(future.trace, row).startswith(said) for row in future.rows)
 
 
 @pytest.mark.parametrize(
@@ -138,8 +138,8 @@ def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) ->
     ],
 )
 def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
-    future = finished_debug_run(setup).view.future
-    assert said in [explain_row(future.story, row) for row in future.rows]
+    future = finished_debug_run(setup).view.branch
+    assert said in [explain_row(future.trace, row) for row in future.rows]
 
 
 def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
@@ -151,11 +151,11 @@ def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
 
 def test_narrator_reports_lost_vote_as_not_needed() -> None:
     run = finished_debug_run()
-    elects = next(row for row in run.view.future.rows if row.took == "VoteResponse")
+    elects = next(row for row in run.view.branch.rows if row.message_kind == "VoteResponse")
     asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
-    future = run.view.future
+    future = run.view.branch
     lost = next(row for row in future.rows if elects.messages[-1] in row.messages)
-    assert explain_row(future.story, lost).endswith(
+    assert explain_row(future.trace, lost).endswith(
         "is lost: dropped by the user. n1 has enough votes without this one."
     )
 
@@ -163,7 +163,7 @@ def test_narrator_reports_lost_vote_as_not_needed() -> None:
 def test_lifeline_does_not_revert_to_candidate_after_election_is_abandoned() -> None:
     """n1 receives the second rejection after n3 receives its last vote, but the vote is drawn below it."""
     view = finished_debug_run(Setup(seed=4, steps=1_000)).view
-    ui = ui_state(selection.select_step(view.future, DebuggerState(), 546), screen="time")
+    ui = ui_state(selection.select_step(view.branch, DebuggerState(), 546), screen="time")
     shown = lines(MODES.load_selector("diagram")(view, ui, 78, 14))
     gives_up, leads, *_ = shown[next(at for at, line in enumerate(shown) if "leads term 1" in line) - 1 :]
     assert (gives_up[12], leads[12]) == ("●", "│")
@@ -177,16 +177,16 @@ def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
     assert place is not None
     lost = asyncio.run(run.ask(f"drop m{place.message}", place.step))
     assert lost is not None
-    future = run.view.future
+    future = run.view.branch
     row = next(row for row in future.rows if place.message in row.messages)
-    assert explain_row(future.story, row).endswith("n1 has 2 votes, including its own, and needs 3.")
+    assert explain_row(future.trace, row).endswith("n1 has 2 votes, including its own, and needs 3.")
 
 
 def test_status_line_prefers_branch_command_to_search() -> None:
     run = finished_debug_run()
     asyncio.run(run.ask("drop m906", 876))
     ui = ui_state(
-        selection.select_step(run.view.future, DebuggerState(), 877, 906),
+        selection.select_step(run.view.branch, DebuggerState(), 877, 906),
         screen="time",
         filter="RequestVote from n4",
     )
@@ -210,7 +210,7 @@ def test_commit_index_is_shown_with_its_term() -> None:
     view = views()["cut"]
     said = []
     for step in (860, 876, 900, 1010):
-        ui = ui_state(selection.select_step(view.future, DebuggerState(), step), screen="time")
+        ui = ui_state(selection.select_step(view.branch, DebuggerState(), step), screen="time")
         said.append(lines(MODES.load_selector("time_state")(view, ui, 80, 1))[0])
     assert said == [
         " n1 leads term 1 · committed up to entry 20 (term 1) · all invariants hold",
@@ -233,9 +233,9 @@ def test_columns_sort_by_partition_side_with_boundary_while_active() -> None:
     ).view
     assert _names(view, DebuggerState()) == ["n1", "n2", "n3", "n4", "n5"]
     assert _names(view, DebuggerState(by_side=True)) == ["n1", "n4", "n2", "n3", "n5"]
-    (fault, over) = [place for place, row in enumerate(view.future.rows) if row.kind == FAULT][-2:]
+    (fault, over) = [place for place, row in enumerate(view.branch.rows) if row.kind == FAULT][-2:]
     ui = ui_state(DebuggerState(row=fault, by_side=True), screen="time")
-    rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.future.rows) + 1))[1:]
+    rows = lines(MODES.load_selector("diagram")(view, ui, 118, len(view.branch.rows) + 1))[1:]
     seam = rows[fault + 2].index("╎")
     seen = [place for place, row in enumerate(rows) if row[seam : seam + 1] == "╎"]
     assert len(seen) > 3
@@ -276,7 +276,7 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     run.trace = run.trace.trimmed_to(1_000, run.nodes)
     run.trace.events.insert(0, ExternalEvent(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
     future = build_branch(run)
-    view = DebugView(source="trace", futures=(future,), now=future.name)
+    view = DebugView(source="trace", branches=(future,), now=future.name)
     (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
     assert "leader unknown" in shown
     assert "committed" not in shown
@@ -290,9 +290,9 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
 
 def test_message_pane_quotes_the_structured_vote_reason() -> None:
     view = finished_debug_run(Setup(seed=19, steps=2_000)).view
-    responses = [row for row in view.future.rows if row.took == "PreVoteResponse"]
+    responses = [row for row in view.branch.rows if row.message_kind == "PreVoteResponse"]
     moments = [
-        selection.select_step(view.future, DebuggerState(), row.step, number)
+        selection.select_step(view.branch, DebuggerState(), row.step, number)
         for row in responses
         for number in row.messages
     ]
@@ -305,8 +305,8 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
 
 
 def test_narrator_reports_membership_changes() -> None:
-    future = views()["wild"].future
-    said = [explain_row(future.story, row) for row in future.rows]
+    future = views()["wild"].branch
+    said = [explain_row(future.trace, row) for row in future.rows]
     assert "n1 sends entry 20 to n4: n4 leaves the cluster." in said
     assert "n1 sends entry 21 to n4: n4 becomes a learner." in said
     assert "n1 sends entry 22 to n4: n4 becomes a voter." in said
@@ -321,7 +321,7 @@ def test_restart_is_distinguished_from_resume(previous_state: str, said: str) ->
 
 
 def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
-    future = views()["wild"].future
+    future = views()["wild"].branch
     hidden = 0
     for place, row in enumerate(future.rows):
         for one in row.inside or (row,):

@@ -77,11 +77,11 @@ async def open_timeline(app: FaultlineApp, session: TracedSession, pilot: Pilot[
     await pilot.press("4")
     await until(pilot, lambda: session.hear)
     session.report(NOW_US)
-    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).future.story.turns)
+    await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).branch.trace.turns)
 
 
 def fault_rows(app: FaultlineApp) -> int:
-    return sum(len(row.happenings) for row in app.store.get(DebugView).future.rows)
+    return sum(len(row.events) for row in app.store.get(DebugView).branch.rows)
 
 
 async def test_key_4_starts_tracing_without_freezing_and_another_tab_leads_back() -> None:
@@ -115,7 +115,7 @@ async def test_faults_active_before_tracing_are_shown() -> None:
         await pilot.press("4")
         session.report(view.latest_event_us)
         await until(pilot, lambda: fault_rows(app))
-        events = [one.event for row in app.store.get(DebugView).future.rows for one in row.happenings]
+        events = [one.event for row in app.store.get(DebugView).branch.rows for one in row.events]
         assert {getattr(event, "id", 0) for event in events} >= set(view.faults) != set()
 
 
@@ -155,9 +155,9 @@ async def test_observer_sees_the_timeline_if_tracing_is_on() -> None:
     async with dashboard(session=session) as (app, _, pilot):
         app.keyboard.do("time")
         session.report(NOW_US, first_input=Tick())
-        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).future.story.turns)
+        await until(pilot, lambda: isinstance(app.screen, TimeScreen) and app.store.get(DebugView).branch.trace.turns)
         assert not any(
-            turn.change("role") for turn in app.store.get(DebugView).future.story.turns if turn.took != RECORD
+            turn.change("role") for turn in app.store.get(DebugView).branch.trace.turns if turn.input_kind != RECORD
         )
         assert session.submitted == []
 

@@ -17,7 +17,7 @@ def compared_branches(view: DebugView, ui: UiState) -> tuple[Branch, Branch] | N
     other = view.other if selection.debugger_state(ui).compares else None
     if other is None:
         return None
-    left, right = sorted((view.future, other), key=lambda branch: branch.name)
+    left, right = sorted((view.branch, other), key=lambda branch: branch.name)
     return left, right
 
 
@@ -55,4 +55,4 @@ def _identity_of_row(row: DiagramRow) -> tuple[object, ...]:
     if not row.turns or row.kind in (FOLD, NOTE):
         return row.kind, row.turns[0].node if row.turns else len(row.messages)
     first = row.turns[0]
-    return first.took, first.node if first.took.endswith("Response") else first.sender
+    return first.input_kind, first.node if first.input_kind.endswith("Response") else first.sender

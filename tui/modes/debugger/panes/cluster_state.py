@@ -17,10 +17,10 @@ from tui.widgets.drawing.spans import fit, width_of
 
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
-    branch = view.future
+    branch = view.branch
     step = selection.step(view, ui)
-    traced = [node for node in branch.nodes if branch.story.gap_at(node, step) is None]
-    states = {node: lifelines.node_at_step(branch.story, node, step) for node in branch.nodes}
+    traced = [node for node in branch.nodes if branch.trace.gap_at(node, step) is None]
+    states = {node: lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes}
     leaders = sorted(
         (state.term, node, _is_stale_leader(state, states))
         for node, state in states.items()
@@ -50,7 +50,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _violation_spans(branch: Branch, step: int) -> list[Span]:
     """Describe the latest violation up to `step`, else the step of the first one."""
-    violations = list_violations(branch.story)
+    violations = list_violations(branch.trace)
     if so_far := [check for at, check in violations if at <= step]:
         return [(f"✖ {violation_text(so_far[-1].light, so_far[-1].evidence)}", "bad")]
     return [(f"invariant violated at step {violations[0][0]:,}", "warn")] if violations else []
@@ -66,7 +66,7 @@ def _fits(parts: list[Span], width: int) -> bool:
 
 
 def _committed(branch: Branch, step: int) -> str:
-    trace = branch.story
+    trace = branch.trace
     commit, node = max([(int(trace.value(node, "commit", step) or 0), node) for node in branch.nodes], default=(0, ""))
     if not commit:
         return "nothing committed"

@@ -3,8 +3,8 @@
 A message is drawn in the row of its delivery. The selected row (`▸`), its causes (`↑`) and its effects (`↓`) are
 marked with glyphs, so that the diagram is readable without colour.
 
-The pane draws a `Branch` (`view.future`) from its trace (`branch.story`). A `Turn` is one step of one node, and
-`row.happenings` are external events such as faults. The main kinds of row are:
+The pane draws a `Branch` (`view.branch`) from its trace (`branch.trace`). A `Turn` is one step of one node, and
+`row.events` are external events such as faults. The main kinds of row are:
 - FAULT: faults, process changes and invariant violations.
 - FOLD: routine messages, collapsed into one row.
 - NOTE: a state change that no message triggered.
@@ -44,7 +44,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     branches = aligned.compared_branches(view, ui)
     if branches is not None:
         return render_comparison_side(view, ui, branches, 0, width, height)
-    branch = view.future
+    branch = view.branch
     visible = selection.visible_rows(view, ui)
     if not visible:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
@@ -95,9 +95,9 @@ def render_comparison_side(
     if row is None:
         return fit([(("starting the run …", "dim"),)], width, height, ascii=ui.ascii)
     pairs = aligned.align_rows(*branches, selection.debugger_state(ui).opened)
-    selected_side = branches.index(view.future)
+    selected_side = branches.index(view.branch)
     selected_index = next((index for index, pair in enumerate(pairs) if pair[selected_side] is row), 0)
-    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(view.future, row))
+    layout = shown_nodes.columns(view, ui, branch, _GUTTER, width, _nodes_involved(view.branch, row))
     lines = [_heading(branch, layout, selection.step(view, ui), width, ascii=ui.ascii)]
     lines_of_both = height // 2 * 2 - 1  # the panes may differ by one line, but must start at the same row
     first = max(0, min(selected_index - min(_ROWS_BEFORE, lines_of_both // 2), len(pairs) - lines_of_both))
@@ -118,7 +118,7 @@ def _row_without_event(branch: Branch, layout: Columns, step: int, width: int) -
     """Draw only the lifelines, opposite an event that occurs only in the other branch."""
     line = Line(width)
     for node, x in layout.at.items():
-        line.put(x, *lifelines.node_at_step(branch.story, node, step).line)
+        line.put(x, *lifelines.node_at_step(branch.trace, node, step).line)
     return line.row()
 
 
@@ -126,7 +126,7 @@ def _heading(branch: Branch, layout: Columns, step: int, width: int, *, ascii: b
     line = Line(width)
     if layout.hidden:
         line.put(0, f"+ {layout.hidden}", "dim")
-    for x, (text, style) in lifelines.heading(branch.story, layout, step, width, ascii=ascii):
+    for x, (text, style) in lifelines.heading(branch.trace, layout, step, width, ascii=ascii):
         line.put(x, text, style)
     return line.row()
 
@@ -134,7 +134,7 @@ def _heading(branch: Branch, layout: Columns, step: int, width: int, *, ascii: b
 def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
     """Return the nodes that send, receive or take a step in a row."""
     sent = [
-        message_record.sent for number in row.messages if (message_record := branch.story.message(number)) is not None
+        message_record.sent for number in row.messages if (message_record := branch.trace.message(number)) is not None
     ]
     return frozenset(
         [node for message in sent for node in (message.sender, message.receiver)] + [turn.node for turn in row.turns]
@@ -144,7 +144,7 @@ def _nodes_involved(branch: Branch, row: DiagramRow) -> frozenset[NodeId]:
 def _draw_row(branch: Branch, row: DiagramRow, layout: Columns, width: int, mark: str, message: int) -> Row:
     """Draw a row. `mark` is a key of `_MARKS` or "", and `message` is the number of the selected message."""
     time = (f"{row.at_us / SECOND:.4f}"[:_TIME_CELLS].ljust(_MARK_CELL), "dim")
-    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.story, row, layout, width, message))
+    spans = (time, _MARKS.get(mark, (" ", "")), *_draw_events(branch.trace, row, layout, width, message))
     return tuple([(text, f"{style or 'text'}+cursor") for text, style in spans]) if mark == "here" else spans
 
 
@@ -172,11 +172,11 @@ def _draw_events(trace: RunTrace, row: DiagramRow, layout: Columns, width: int, 
 def _draw_fault(line: Line, row: DiagramRow, width: int) -> None:
     begins = any(
         isinstance(external.event, FaultBegan) or getattr(external.event, "state", "up") != "up"
-        for external in row.happenings
+        for external in row.events
     )
     line.put(_GUTTER, "━" * (width - _GUTTER), "cut" if begins else "line")
     style = "bad" if is_violation_row(row) else "warn" if begins else "text"
-    line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.happenings)} "[: width - _GUTTER - 3], style)
+    line.put(_GUTTER + 2, f" {labels.faults_and_changes(row.events)} "[: width - _GUTTER - 3], style)
 
 
 def _draw_fold(line: Line, row: DiagramRow, layout: Columns, width: int) -> None:
@@ -211,7 +211,7 @@ def step_glyph(turn: Turn) -> tuple[str, str]:
         return "★", "leader"
     if role is not None and role.after in ("candidate", "precandidate"):
         return "▲", "candidate"
-    if turn.cut is not None:  # the node truncated its log
+    if turn.truncated is not None:  # the node truncated its log
         return "!", "bad"
     if role is not None and role.after in ("observer", "learner"):
         return "○", str(role.after)

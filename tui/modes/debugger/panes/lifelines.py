@@ -118,7 +118,7 @@ def _columns(
 def node_at_step(trace: RunTrace, node: NodeId, step: int) -> NodeAtStep:
     """Return a node's state and term after `step`."""
     term = int(trace.value(node, "term", step) or 0)
-    process = trace.process(node, step)
+    process = trace.process_state(node, step)
     if process != "up":
         return NodeAtStep({"down": "dead", "paused": "paused"}.get(process, "starting"), term)
     role = str(trace.value(node, "role", step))

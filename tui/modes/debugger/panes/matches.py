@@ -14,7 +14,7 @@ from tui.modes.debugger.view import Branch
 @lru_cache(maxsize=8)
 def find_matches(branch: Branch, text: str) -> tuple[Hit, ...]:
     """Return the matches so far, oldest first. Raise `UsageError` for an invalid pattern."""
-    return tuple(find_hits(branch.story, debug_commands.parse_pattern_line(text), 0))
+    return tuple(find_hits(branch.trace, debug_commands.parse_pattern_line(text), 0))
 
 
 def times(branch: Branch, text: str) -> frozenset[Micros]:
@@ -26,10 +26,10 @@ def times(branch: Branch, text: str) -> frozenset[Micros]:
 
 
 def _time_of_hit(branch: Branch, hit: Hit) -> Micros:
-    trace = branch.story
+    trace = branch.trace
     message_record = trace.message(hit.message)
-    end = None if message_record is None else message_record.taken or message_record.lost
+    end = None if message_record is None else message_record.received or message_record.lost
     if end is not None:
         return end.at_us
-    turns = trace.at(hit.step)
+    turns = trace.turns_at(hit.step)
     return turns[0].at_us if turns else trace.events_at(hit.step)[0].event.at_us

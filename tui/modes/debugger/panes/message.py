@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from cluster.causes.descriptions import (
-    describe_happening,
+    describe_external_event,
     describe_input,
     describe_loss,
     describe_sent_messages,
@@ -45,12 +45,12 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _message_rows(view: DebugView, ui: UiState, width: int) -> Iterator[Row]:
     row = selection.row(view, ui)
-    trace = view.future.story
+    trace = view.branch.trace
     if row is None:
         return
     if row.kind == FAULT:
-        for external_event in row.happenings:
-            yield from wrapped(describe_happening(external_event), width, "text")
+        for external_event in row.events:
+            yield from wrapped(describe_external_event(external_event), width, "text")
         return
     if row.kind == FOLD:
         kinds, lost = count_messages(row)
@@ -76,13 +76,11 @@ def _delivery_rows(trace: RunTrace, message_record: TracedMessage, width: int) -
     yield ((f"{sent.kind} ", "title"), (f"m{sent.number}  ", "dim"), (f"{sent.sender} → {sent.receiver}", "accent"))
     reason = f": “{labels.vote_reason(trace, sent)}”" if isinstance(sent.message, RequestVoteResponse) else ""
     yield from wrapped(message_content(sent) + reason, width, "text", lines_max=3)
-    disk_note = "  after a disk write" if sending_turn is not None and sending_turn.took == DISK else ""
+    disk_note = "  after a disk write" if sending_turn is not None and sending_turn.input_kind == DISK else ""
     yield from wrapped(f"{format_seconds(sent.at_us)}  step {sent.step}{disk_note}", width, "text", "sent".ljust(_LEAD))
-    if message_record.taken is not None:
-        latency_ms = (message_record.taken.at_us - sent.at_us) / MS
-        text = (
-            f"{format_seconds(message_record.taken.at_us)}  step {message_record.taken.step}  {latency_ms:.2f} ms later"
-        )
+    if (received := message_record.received) is not None:
+        latency_ms = (received.at_us - sent.at_us) / MS
+        text = f"{format_seconds(received.at_us)}  step {received.step}  {latency_ms:.2f} ms later"
         yield from wrapped(text, width, "text", "received".ljust(_LEAD))
     elif message_record.lost is not None:
         yield from wrapped(

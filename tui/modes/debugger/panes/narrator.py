@@ -1,7 +1,7 @@
 """Explains the selected row in plain sentences, for users who are learning Raft.
 
 Statements about the run come from its trace. Statements about the protocol must hold for every run.
-A `Turn` is one step of one node; `turn.took` is the kind of its input. See `diagram` for the kinds of row.
+A `Turn` is one step of one node; `turn.input_kind` is the kind of its input. See `diagram` for the kinds of row.
 """
 
 from __future__ import annotations
@@ -50,9 +50,9 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     row = selection.row(view, ui)
     notice = selection.debugger_state(ui).notice
     if view.busy:
-        text = f"{view.busy} …{'  esc to cancel' * view.ends}"
+        text = f"{view.busy} …{'  esc to cancel' * view.is_cancelable}"
     elif row is not None:
-        text = explain_row(view.future.story, row)
+        text = explain_row(view.branch.trace, row)
     else:
         text = "Starting the run."
     return fit(
@@ -66,7 +66,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
 def explain_row(trace: RunTrace, row: DiagramRow) -> str:
     """Explain a row in one or two sentences."""
     if row.kind == FAULT:
-        return f"{labels.faults_and_changes(row.happenings)}.{'' if row.step else _FOR_NEWCOMERS}"
+        return f"{labels.faults_and_changes(row.events)}.{'' if row.step else _FOR_NEWCOMERS}"
     if row.kind == FOLD:
         return f"Routine traffic (enter expands it): {labels.fold_labels(row)[0]}. No role or vote changes."
     if row.kind == NOTE:
@@ -115,7 +115,9 @@ def _votes_still_needed(trace: RunTrace, row: DiagramRow, sent: SentMessage) -> 
 def _votes_received(trace: RunTrace, response: SentMessage, until: int) -> set[NodeId]:
     """Return the voters whose granted votes the receiver of `response` has received up to step `until`."""
     received = [
-        trace.message(turn.trigger) for turn in trace.turns_of(response.receiver, until) if turn.took == response.kind
+        trace.message(turn.trigger)
+        for turn in trace.turns_of(response.receiver, until)
+        if turn.input_kind == response.kind
     ]
     return {
         record.sent.sender
@@ -142,7 +144,7 @@ def _explain_note(row: DiagramRow) -> str:
     """Explain a state change that no message triggered, such as an election timeout."""
     turn = row.turns[0]
     role = turn.change("role")
-    if turn.took == WAKE:
+    if turn.input_kind == WAKE:
         return f"{describe_input(turn, None)}. The node must account for the pause before trusting its timers."
     text = f"{turn.node}: {labels.state_change_labels(turn)[0]}."
     if role is not None and role.after == "precandidate":
@@ -223,12 +225,12 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     """Explain an append or heartbeat by its main effect: log truncation, a new leader, or replication."""
     leader = sent[0].sender
     receivers = _joined_names(message.receiver for message in sent)
-    truncation = next((turn for turn in row.turns if turn.cut is not None), None)
-    if truncation is not None and truncation.cut is not None:
+    truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
+    if truncation is not None and truncation.truncated is not None:
         entries_text = (
-            f"{truncation.node} has {entry_range(*truncation.cut)} from another term, in conflict with {leader}'s log"
+            f"{truncation.node} has {entry_range(*truncation.truncated)} from another term, in conflict with {leader}'s log"
         )
-        pronoun = "it" if truncation.cut[0] == truncation.cut[1] else "them"
+        pronoun = "it" if truncation.truncated[0] == truncation.cut[1] else "them"
         return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader

@@ -19,15 +19,15 @@ _OVERFLOW_COUNT_HEIGHT_MIN = 4  # in a shorter pane, the overflow count could co
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the causes, newest first, giving the selected entry the most room."""
-    entries = _causes(view, ui) if view.reasons or not view.asked else _answer(view)
+    entries = _causes(view, ui) if view.reasons or not view.command else _answer(view)
     if not entries:
         return fit(wrapped(explain_missing_causes(view, ui), width, "dim"), width, height, ascii=ui.ascii)
     selected = min(selection.debugger_state(ui).reason, len(entries) - 1)
-    lines: list[Row] = [((view.asked, "accent"),)] if view.asked else []
+    lines: list[Row] = [((view.command, "accent"),)] if view.command else []
     focus = 0
     for index, (lead, text) in enumerate(entries):
         marked = index == selected and ui.pane == PANE
-        unmarked_max = _ANSWER_LINES_MAX if view.asked else _LINES_MAX
+        unmarked_max = _ANSWER_LINES_MAX if view.command else _LINES_MAX
         lines_max = _CHOSEN_LINES_MAX if marked else unmarked_max
         first = len(lines)
         lines += wrapped(
@@ -46,7 +46,7 @@ def explain_missing_causes(view: DebugView, ui: UiState) -> str:
         return "Collapsed messages. Press enter to expand the row, then w to explain one message."
     if row is not None and is_violation_row(row):
         return "A checker reported an invariant violation. Press w to see its causes."
-    is_start = row is None or all(map(is_first_start, row.happenings))
+    is_start = row is None or all(map(is_first_start, row.events))
     explanation = (
         "The processes start here, so there is no earlier cause."
         if is_start

@@ -27,17 +27,17 @@ _STEPS_MAX = 400  # steps of one node to search for the completion of a disk wri
 def reasons(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the causal chain of the selected message or event, starting with the event itself."""
     row = selection.row(view, ui)
-    return () if row is None else _causes_of_row(view.future, row, selection.message(view, ui))
+    return () if row is None else _causes_of_row(view.branch, row, selection.message(view, ui))
 
 
 def why_entries(view: DebugView, ui: UiState) -> tuple[Reason, ...]:
     """Return the entries of the WHY pane: the steps in the last command's output, else the selected row's causes."""
-    return view.reasons or (reasons(view, ui) if not view.asked else ())
+    return view.reasons or (reasons(view, ui) if not view.command else ())
 
 
 @lru_cache(maxsize=8)
 def _causes_of_message(trace: RunTrace, message: int, step: int, node: str) -> tuple[Reason, ...]:
-    turn = next((turn for turn in trace.at(step) if turn.node == node and message in (0, turn.trigger)), None)
+    turn = next((turn for turn in trace.turns_at(step) if turn.node == node and message in (0, turn.trigger)), None)
     return render_reasons(why_turn(trace, turn) if turn is not None else why_message(trace, message))
 
 
@@ -46,8 +46,8 @@ def _causes_of_row(branch: Branch, row: DiagramRow, message: int) -> tuple[Reaso
         return ()  # a fault has no cause inside the cluster
     turn = selection.turn(row, message)
     if row.kind == LOSS or turn is None:
-        return _causes_of_message(branch.story, message, 0, "")
-    return _causes_of_message(branch.story, message, turn.step, turn.node)
+        return _causes_of_message(branch.trace, message, 0, "")
+    return _causes_of_message(branch.trace, message, turn.step, turn.node)
 
 
 def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
@@ -62,7 +62,7 @@ def effect_beyond_fold(view: DebugView, ui: UiState) -> Reason | None:
             message = turn.trigger
         else:
             message = row.messages[0] if row.messages else 0
-        chain = _causes_of_row(view.future, row, message)
+        chain = _causes_of_row(view.branch, row, message)
         found = [one for one in chain[1:] if one.message in folded_messages]
         if found:
             return max(found, key=lambda one: one.step)
@@ -74,7 +74,7 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
     row = selection.row(view, ui)
     turn = None if row is None or row.kind in (FAULT, FOLD, LOSS) else selection.turn(row, selection.message(view, ui))
     if turn is not None:
-        claim = one_step_back(view.future.story, turn)
+        claim = one_step_back(view.branch.trace, turn)
         return None if claim is None else render_reasons([claim])[0]
     selected_step = selection.step(view, ui)
     message = selection.message(view, ui)
@@ -85,11 +85,11 @@ def cause(view: DebugView, ui: UiState) -> Reason | None:
 
 def causes(view: DebugView, ui: UiState) -> frozenset[int]:
     """Return the indexes of the rows that contain the causes of the selection."""
-    branch = view.future
+    branch = view.branch
     opened = selection.debugger_state(ui).opened
     chain = reasons(view, ui)
     indexes = [
-        selection.row_index_of_message(branch, opened, _request_for_vote(branch.story, reason.message))
+        selection.row_index_of_message(branch, opened, _request_for_vote(branch.trace, reason.message))
         for reason in chain
     ]
     for reason in chain[1:]:
@@ -101,7 +101,7 @@ def causes(view: DebugView, ui: UiState) -> frozenset[int]:
 def _request_for_vote(trace: RunTrace, message: int) -> int:
     """Return the number of a vote's request, which the causal chain omits, or 0 if `message` is not a vote."""
     turn = trace.handler_of(message) if message else None
-    if turn is None or turn.took not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
+    if turn is None or turn.input_kind not in (VOTE_RESPONSE, PRE_VOTE_RESPONSE):
         return 0
     voter = turn_that_caused(trace, turn)
     return 0 if voter is None else voter.trigger
@@ -115,13 +115,13 @@ def effects(view: DebugView, ui: UiState) -> frozenset[int]:
     """
     row = selection.row(view, ui)
     if row is not None and row.kind == FAULT:
-        return _effects_of_fault(view.future, selection.debugger_state(ui).opened, selection.selected_index(view, ui))
+        return _effects_of_fault(view.branch, selection.debugger_state(ui).opened, selection.selected_index(view, ui))
     turn = None if row is None or row.kind == FOLD else selection.turn(row, selection.message(view, ui))
     if turn is None:
         return frozenset()
     indexes = [
-        selection.row_index_of_message(view.future, selection.debugger_state(ui).opened, number)
-        for number in messages_sent_by(view.future.story, turn)
+        selection.row_index_of_message(view.branch, selection.debugger_state(ui).opened, number)
+        for number in messages_sent_by(view.branch.trace, turn)
     ]
     return frozenset([index for index in indexes if index is not None])
 
@@ -146,7 +146,7 @@ def messages_sent_by(trace: RunTrace, turn: Turn) -> Iterator[int]:
     yield from [sent.number for sent in turn.sent]
     if turn.writes:
         later = islice(
-            (later_turn for later_turn in trace.since(turn.step) if later_turn.node == turn.node), _STEPS_MAX
+            (later_turn for later_turn in trace.turns_after(turn.step) if later_turn.node == turn.node), _STEPS_MAX
         )
         for later_turn in later:
             if isinstance(later_turn.input, Persisted) and later_turn.input.token >= turn.writes[-1]:

@@ -59,10 +59,10 @@ def index_rows(branch: Branch, opened: Opened) -> RowIndex:
 def row_index_of_message(branch: Branch, opened: Opened, message: int) -> int | None:
     """Return the index of the row in which a message was delivered or lost, or None if it is in flight or unknown."""
     row_index = index_rows(branch, opened)
-    record = branch.story.message(message)
+    record = branch.trace.message(message)
     if record is None or message in row_index.of_message:
         return row_index.of_message.get(message)
-    end = record.taken or record.lost
+    end = record.received or record.lost
     return None if end is None else _place_of_fold(row_index, end.step, lambda row: message in row.messages)
 
 
@@ -92,7 +92,7 @@ def debugger_state(ui: UiState) -> DebuggerState:
 
 
 def visible_rows(view: DebugView, ui: UiState) -> tuple[DiagramRow, ...]:
-    return expand_folds(view.future, debugger_state(ui).opened)
+    return expand_folds(view.branch, debugger_state(ui).opened)
 
 
 def selected_index(view: DebugView, ui: UiState) -> int:
@@ -115,7 +115,9 @@ def turn(diagram_row: DiagramRow, message: int) -> Turn | None:
 
 def _importance_of_turn(candidate: Turn) -> int:
     return (
-        3 * (candidate.change("role") is not None) + 2 * (candidate.cut is not None) + bool(describe_effects(candidate))
+        3 * (candidate.change("role") is not None)
+        + 2 * (candidate.truncated is not None)
+        + bool(describe_effects(candidate))
     )
 
 
@@ -141,7 +143,7 @@ def step(view: DebugView, ui: UiState) -> int:
 
 def at_us(view: DebugView, ui: UiState) -> Micros:
     """Return the time of the selected step."""
-    return view.future.at_us(min(step(view, ui), view.future.steps))
+    return view.branch.at_us(min(step(view, ui), view.branch.steps))
 
 
 def select_step(branch: Branch, state: DebuggerState, to_step: int, to_message: int = 0) -> DebuggerState:

@@ -29,7 +29,7 @@ _NEVER: Final = 1 << 62
 def only_voters(view: DebugView, ui: UiState) -> bool:
     """Return whether non-voters are hidden."""
     wanted = selection.debugger_state(ui).voters
-    return len(view.future.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
+    return len(view.branch.nodes) > SHOW_ALL_NODES_MAX if wanted is None else wanted
 
 
 def default_nodes(branch: Branch) -> tuple[NodeId, ...]:
@@ -66,7 +66,7 @@ def voters(branch: Branch) -> frozenset[NodeId]:
     """Return every node that was a voter in any reported membership."""
     memberships = [
         report.membership
-        for turn in branch.story.turns
+        for turn in branch.trace.turns
         for report in turn.reports
         if isinstance(report, MembershipChanged)
     ]
@@ -76,7 +76,7 @@ def voters(branch: Branch) -> frozenset[NodeId]:
 @lru_cache(maxsize=4)
 def partitions(branch: Branch) -> tuple[PartitionSides, ...]:
     """Return the partitions that have distinct sides, oldest first."""
-    external_events = branch.story.events
+    external_events = branch.trace.events
     ends = {external.event.id: external.step for external in external_events if isinstance(external.event, FaultEnded)}
     return tuple(
         [

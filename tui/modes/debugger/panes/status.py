@@ -12,7 +12,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the line. If it is too long, omit the search unless a match is selected."""
     row = selection.row(view, ui)
     number = selection.message(view, ui)
-    message_record = view.future.story.message(number)
+    message_record = view.branch.trace.message(number)
     spans: list[Span] = []
     if row is not None and message_record is not None:
         sent = message_record.sent
@@ -31,12 +31,17 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
             (ui.filter, "accent"),
             (f" {match_position}" if match_position else "", "text"),
         ]
-    if len(view.futures) > 1:
+    if len(view.branches) > 1:
         branch_spans = [
             ("   branches ", "dim"),
-            *((f"{branch.name} ", "marked" if branch.name == view.now else "text") for branch in view.futures),
+            *(
+                (f"{branch.name} ", "marked" if branch.name == view.current_name else "text")
+                for branch in view.branches
+            ),
         ]
-        branch_spans += [(f"  {view.now}: {view.future.deed}", "text")] if view.future.deed else []
+        branch_spans += (
+            [(f"  {view.current_name}: {view.branch.fork_command}", "text")] if view.branch.fork_command else []
+        )
     if not match_position and width_of([*spans, *search, *branch_spans]) > width:
         search = []
     return fit([[*spans, *search, *branch_spans] or [("", "")]], width, height, ascii=ui.ascii)

@@ -18,7 +18,7 @@ from tui.widgets.log_cells import term_style
 
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render ` ▒1━━━┼▒2━●━━ 1.188 of 16.2 s`: digits are terms, `▒` no leader, `┼` a fault, `●` the selection."""
-    branch = view.future
+    branch = view.branch
     at_us = selection.at_us(view, ui)
     times = f" {at_us / 1e6:.3f} of {branch.length_us / 1e6:.1f} s "
     cells = max(1, width - len(times) - 1)
@@ -34,8 +34,8 @@ def _cell(at_us: int, length_us: int, cells: int) -> int:
 @lru_cache(maxsize=8)
 def _line_of_leaders(branch: Branch, cells: int, search: str) -> tuple[Span, ...]:
     """Draw the bar without the selection. Leaderless periods are drawn last, so that short ones stay visible."""
-    trace = branch.story
-    steps = {turn.step: turn.at_us for turn in trace.changes("role")}
+    trace = branch.trace
+    steps = {turn.step: turn.at_us for turn in trace.changes_on_all_nodes("role")}
     steps |= {
         external.step: external.event.at_us for external in trace.events if isinstance(external.event, ProcessChanged)
     }
@@ -58,5 +58,5 @@ def _line_of_leaders(branch: Branch, cells: int, search: str) -> tuple[Span, ...
 
 def _highest_term_led(branch: Branch, step: int) -> int:
     """Return the highest term that has a leader at `step`, or 0."""
-    nodes = (lifelines.node_at_step(branch.story, node, step) for node in branch.nodes)
+    nodes = (lifelines.node_at_step(branch.trace, node, step) for node in branch.nodes)
     return max((node.term for node in nodes if node.state == "leader"), default=0)

@@ -17,7 +17,7 @@ _NAME_FROM = 140
 def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render the title bar, omitting the parts that do not fit."""
     state = ui.of(DebuggerState)
-    branch = view.future
+    branch = view.branch
     at = format_seconds(selection.at_us(view, ui)) if branch.rows else ""
     parts: list[list[Span]] = [
         [("TIMELINE" if state.is_timeline_tab else "DEBUG", "badge"), (f" {view.source}", "title")],
@@ -25,7 +25,7 @@ def rows(view: DebugView, ui: UiState, width: int, height: int) -> list[Row]:
         [(at, "text")],
         *(
             []
-            if view.living or state.is_timeline_tab
+            if view.is_live or state.is_timeline_tab
             else [[("branch ", "dim"), (branch.name, "title" if branch.parent else "text")]]
         ),
         *([] if state.is_timeline_tab and width < _NAME_FROM else [[(count(len(branch.nodes), "node"), "dim")]]),
