@@ -25,8 +25,8 @@ from cluster.causes.observations import node_status
 from cluster.causes.pattern_parser import ROLES
 from cluster.causes.patterns import Hit, Pattern
 from cluster.causes.questions import claims_at_step, describe_nodes, resolve_targets, why_hit, why_newest
+from cluster.causes.raft.recorded_log import describe_recorded_log
 from cluster.causes.reasons import Reason, render_reasons
-from cluster.causes.recorded_log import describe_recorded_log
 from cluster.causes.rendering import render, violation_text
 from cluster.causes.shiviz import export_shiviz
 from cluster.causes.silence import gap_claims

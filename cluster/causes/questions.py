@@ -9,13 +9,13 @@ from collections.abc import Sequence
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim
-from cluster.causes.commitment import why_committed
 from cluster.causes.observations import claim_of_external_event, claim_of_turn, gap_claim, node_status, sent_claims
 from cluster.causes.patterns import BECOMES, Hit, Pattern, find_hits, matching_turn
+from cluster.causes.raft.commitment import why_committed
+from cluster.causes.raft.vote_rejections import why_vote_rejected
 from cluster.causes.reasons import shorten_chain
 from cluster.causes.silence import gap_claims, silent_peers
 from cluster.causes.trace import RunTrace
-from cluster.causes.vote_rejections import why_vote_rejected
 from cluster.causes.why import message_outcome, why_message, why_step, why_turn
 from cluster.core.raft.ready import Persisted
 from cluster.core.types import NodeId

@@ -11,7 +11,7 @@ from operator import attrgetter, itemgetter
 
 import msgspec
 
-from cluster.causes.log_replay import LogReplay
+from cluster.causes.raft.log_replay import LogReplay
 from cluster.core.raft.ready import MembershipChanged, Persisted, Tick
 from cluster.core.types import NodeId
 from cluster.telemetry.events import ProcessChanged

@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from cluster.causes.breakpoints import stops_after, stops_before
+from cluster.causes.lab.breakpoints import stops_after, stops_before
 from cluster.causes.patterns import Pattern
 from cluster.core.effects import FromGossip, FromPeer, ReplicaInput
 from cluster.node.inbox import Inbox, NumberedOrder

@@ -19,7 +19,7 @@ from pathlib import Path
 
 import msgspec
 
-from cluster.causes.breakpoints import parse_breakpoints
+from cluster.causes.lab.breakpoints import parse_breakpoints
 from cluster.clock.lab_clock import LabClock
 from cluster.clock.monotonic import now_us as true_us
 from cluster.commands.tuning import Tuning

@@ -14,11 +14,11 @@ from contextlib import asynccontextmanager
 from typing import Any, Final
 
 from cluster.causes import debug_commands
-from cluster.causes.breakpoints import can_break_on
 from cluster.causes.debugger import Answer, NotReached, ReadOnlyDebugger, WriteFile
 from cluster.causes.descriptions import describe_message, format_seconds
+from cluster.causes.lab.breakpoints import can_break_on
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.patterns import Hit, Pattern
-from cluster.causes.recorded_run import RecordedRun
 from cluster.clock.monotonic import now_us
 from cluster.commands import model
 from cluster.core.errors import EnvironmentFailed, UsageError

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from cluster.causes.recorded_run import RecordedRun
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import ProtocolError, UsageError
 from cluster.core.types import is_node_id
 from cluster.session.recording import Recording

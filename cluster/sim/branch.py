@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from cluster.causes.debug_commands import ALIASES
-from cluster.causes.entries import first_step_with_entry
 from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.check.violation import Violation
 from cluster.commands import display_command

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import Final
 
 from cluster.causes.descriptions import describe_entry
-from cluster.causes.recorded_log import SHOWN_MAX, format_entry_line
+from cluster.causes.raft.recorded_log import SHOWN_MAX, format_entry_line
 from cluster.core.raft.machine import Raft
 from cluster.core.types import MS, Micros
 from cluster.sim.host import Host

@@ -19,7 +19,7 @@ from tui.cli.debug_text import render_svg, run_and_report
 from tui.cli.exits import GOOD, print_error
 
 if TYPE_CHECKING:
-    from cluster.causes.recorded_run import RecordedRun
+    from cluster.causes.lab.recorded_run import RecordedRun
     from cluster.session.live_debugger import LiveDebugger
 
 T = TypeVar("T")

@@ -9,8 +9,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from cluster.causes import claims, commitment, entries
+from cluster.causes import claims
 from cluster.causes.patterns import BECOMES, EVENT_DESCRIPTIONS, MESSAGE
+from cluster.causes.raft import commitment, entries
 from cluster.causes.reasons import Reason, render_reasons
 from cluster.sim.setup import Setup
 from tests.cluster.causes.random_questions import Tally, check_run

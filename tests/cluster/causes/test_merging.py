@@ -8,8 +8,8 @@ import pytest
 
 from cluster.causes.claims import TraceIncomplete
 from cluster.causes.diagram import build_rows
-from cluster.causes.merging import TraceMerger
-from cluster.causes.recorded_run import RecordedRun
+from cluster.causes.lab.merging import TraceMerger
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_turn

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.causes.recorded_log import UNKNOWN, describe_recorded_log
+from cluster.causes.raft.recorded_log import UNKNOWN, describe_recorded_log
 from cluster.sim.debugger import Debugger
 from cluster.sim.setup import Setup
 from tests.cluster.causes.runs import PARTITIONED

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from cluster.causes import claims
 from cluster.causes.debugger import NotReached, ReadOnlyDebugger
-from cluster.causes.recorded_run import RecordedRun
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.causes.trace import Gap
 from cluster.core.raft.ready import MembershipChanged
 from cluster.sim.setup import Setup

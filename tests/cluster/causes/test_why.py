@@ -6,15 +6,15 @@ import msgspec
 import pytest
 
 from cluster.causes import claims
-from cluster.causes.commitment import why_committed
 from cluster.causes.debug_commands import parse_command
-from cluster.causes.entries import entries_held_at
 from cluster.causes.observations import effects_of
 from cluster.causes.questions import describe_nodes, why_newest, writes_submitted_at
+from cluster.causes.raft.commitment import why_committed
+from cluster.causes.raft.entries import entries_held_at
+from cluster.causes.raft.vote_rejections import RULES, why_vote_rejected
 from cluster.causes.reasons import REASONS_MAX, render_reasons, shorten_chain
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
-from cluster.causes.vote_rejections import RULES, why_vote_rejected
 from cluster.causes.why import direct_cause, why_message, why_step
 from cluster.core.raft.ready import MembershipChanged, VoteDecided
 from cluster.core.raft.reasons import VoteRule

@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import pytest
 
-from cluster.causes.breakpoints import parse_breakpoints
+from cluster.causes.lab.breakpoints import parse_breakpoints
 from cluster.core.effects import FromPeer, Order
 from cluster.core.raft.messages import AppendEntries, RequestVote
 from cluster.core.raft.ready import Persisted

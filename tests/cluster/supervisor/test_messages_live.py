@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.causes.merging import TraceMerger
+from cluster.causes.lab.merging import TraceMerger
 from cluster.causes.rendering import render
 from cluster.causes.trace import RunTrace
 from cluster.causes.why import why_turn

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from cluster.causes import debug_commands
 from cluster.causes.debugger import ReadOnlyDebugger
 from cluster.causes.diagram import Diagram, DiagramRow, is_first_start
-from cluster.causes.recorded_run import RecordedRun
+from cluster.causes.lab.recorded_run import RecordedRun
 from cluster.core.errors import UsageError
 from cluster.core.types import MS, Micros
 from cluster.session.recorded_trace import END_OF_TIME_US, load_recorded_run

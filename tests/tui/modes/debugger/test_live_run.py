@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from types import SimpleNamespace
 
 from cluster.causes.debugger import Answer
-from cluster.causes.recorded_run import RecordedRun
+from cluster.causes.lab.recorded_run import RecordedRun
 from tests.cluster.telemetry.sample_events import opened
 from tui.modes.debugger.live_run import LiveDebugRun
 

@@ -18,7 +18,7 @@ from cluster.causes.descriptions import (
     entries_carried,
 )
 from cluster.causes.diagram import FAULT, FOLD, HELD, LOSS, NOTE, DiagramRow
-from cluster.causes.entries import current_configuration
+from cluster.causes.raft.entries import current_configuration
 from cluster.causes.rendering import entry_range
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.messages import AppendEntriesResponse, InstallSnapshot, RequestVoteResponse, TimeoutNow
@@ -227,9 +227,7 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     receivers = _joined_names(message.receiver for message in sent)
     truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
     if truncation is not None and truncation.truncated is not None:
-        entries_text = (
-            f"{truncation.node} has {entry_range(*truncation.truncated)} from another term, in conflict with {leader}'s log"
-        )
+        entries_text = f"{truncation.node} has {entry_range(*truncation.truncated)} from another term, in conflict with {leader}'s log"
         pronoun = "it" if truncation.truncated[0] == truncation.cut[1] else "them"
         return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [

@@ -9,7 +9,7 @@ from __future__ import annotations
 import msgspec
 
 from cluster.causes.claims import EntrySource, Quorum, VoterSet
-from cluster.causes.log_replay import EMPTY_LOG, LogState
+from cluster.causes.raft.log_replay import EMPTY_LOG, LogState
 from cluster.causes.trace import RunTrace
 from cluster.core.raft.membership import Membership
 from cluster.core.raft.quorum import majority

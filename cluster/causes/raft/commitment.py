@@ -9,7 +9,8 @@ from collections.abc import Iterator
 
 from cluster.causes import claims
 from cluster.causes.claims import Claim, EntrySource, Obstacle, Quorum, Rejection, Removal
-from cluster.causes.entries import (
+from cluster.causes.observations import claim_of_turn, gap_claim, summarize
+from cluster.causes.raft.entries import (
     HeldEntry,
     configuration_of_commit,
     count_quorum,
@@ -19,7 +20,6 @@ from cluster.causes.entries import (
     first_synced,
     log_after,
 )
-from cluster.causes.observations import claim_of_turn, gap_claim, summarize
 from cluster.causes.silence import active_faults, classify_undelivered, gap_claims
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.core.effects import FromPeer

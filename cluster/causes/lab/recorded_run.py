@@ -13,9 +13,9 @@ from typing import Final
 
 import msgspec
 
-from cluster.causes.entries import first_step_with_entry
-from cluster.causes.merging import TraceMerger, WireMessage
+from cluster.causes.lab.merging import TraceMerger, WireMessage
 from cluster.causes.patterns import Hit, Pattern, find_hits
+from cluster.causes.raft.entries import first_step_with_entry
 from cluster.causes.trace import RunTrace, TracedMessage
 from cluster.causes.violations import CitedObservation
 from cluster.core.types import Micros, NodeId, sorted_by_number

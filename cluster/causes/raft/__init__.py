@@ -1,0 +1,1 @@
+"""Explanations of Raft: elections, replication and commitment. `explainer` connects them to the debugger."""
