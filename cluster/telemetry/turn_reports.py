@@ -14,7 +14,7 @@ from typing import Any, Final
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput
+from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
 from cluster.core.errors import UNDECODABLE, ProtocolError
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft import ready
@@ -75,7 +75,7 @@ _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(tuple[_Packed | LossReport, ...])
 _INPUTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind)
-    for kind in (Tick, FromPeer, FromGossip, FromClient, FromClients, Persisted, Order, Met, Froze)
+    for kind in (Tick, FromPeer, FromGossip, FromClient, FromClients, Persisted, Order, Met, Froze, Retune)
 }
 _REPORTS: Final[dict[str, msgspec.msgpack.Decoder[Any]]] = {
     kind.__name__: msgspec.msgpack.Decoder(kind)

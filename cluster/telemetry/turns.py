@@ -14,7 +14,7 @@ from typing import Final
 
 import msgspec
 
-from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput
+from cluster.core.effects import FromClient, FromClients, FromGossip, FromPeer, Met, Order, ReplicaInput, Retune
 from cluster.core.gossip.messages import GossipMessage
 from cluster.core.raft.messages import (
     AppendEntries,
@@ -80,7 +80,7 @@ MESSAGE_KINDS: Final = (
     GOSSIP,
 )
 # The inputs other than messages: process start, timer, completed disk write, client request, operator command,
-# resumption after a pause, new nodes, and the start of tracing on a running node.
+# resumption after a pause, new nodes, new settings, and the start of tracing on a running node.
 START = "start"
 TIMER = "timer"
 DISK = "disk"
@@ -88,6 +88,7 @@ REQUEST = "request"
 ORDER = "order"
 WAKE = "wake"
 NODES = "nodes"
+TUNE = "tune"
 RECORD = "record"
 
 _KINDS: dict[type[msgspec.Struct], tuple[str, str]] = {  # type -> (usual name, name as a pre-vote or heartbeat)
@@ -109,6 +110,7 @@ _INPUTS: dict[type, str] = {
     Order: ORDER,
     Froze: WAKE,
     Met: NODES,
+    Retune: TUNE,
     FromGossip: GOSSIP,
 }
 

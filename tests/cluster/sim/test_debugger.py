@@ -102,7 +102,7 @@ def test_drop_defaults_to_the_next_message() -> None:
     won = election_wins(traced_run(PARTITIONED)[0])[1]
     debugger = debugger_after(PARTITIONED, f"to m{won.trigger}", "drop")
     assert debugger.run.setup.overrides == (f"before {won.step} drop m{won.trigger}",)
-    quiet = next(step for step in range(1, won.step) if not traced_run(PARTITIONED)[0].at(step))
+    quiet = next(step for step in range(1, won.step) if not traced_run(PARTITIONED)[0].turns_at(step))
     with pytest.raises(UsageError, match=f"step {quiet} delivers no message"):
         debugger_after(PARTITIONED, f"to {quiet - 1}").answer("drop")
 

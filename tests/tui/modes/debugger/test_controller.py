@@ -148,14 +148,14 @@ def test_dropping_vote_creates_branch_and_undo_leaves_it(driver: Driver) -> None
     driver.press("n")
     vote = selection.message(driver.store.get(DebugView), driver.store.ui)
     driver.press("d")
-    future = driver.store.get(DebugView).branch
-    assert (future.name, future.parent, future.fork_command) == ("b", "a", f"drop m{vote}")
-    assert future.over
+    branch = driver.store.get(DebugView).branch
+    assert (branch.name, branch.parent, branch.fork_command) == ("b", "a", f"drop m{vote}")
+    assert branch.over
     assert (driver.row.kind, driver.row.messages) == (LOSS, (vote,))
     driver.press("d")
     assert driver.notices == [f"m{vote} is already lost"]
     driver.press("u")
-    assert driver.store.get(DebugView).now == "a"
+    assert driver.store.get(DebugView).current_name == "a"
     driver.press("u")
     assert driver.notices[-1] == "nothing to undo: this is the original run"
 
@@ -186,10 +186,10 @@ def test_cause_key_on_fold_selects_message_with_later_effect(driver: Driver) -> 
 
 def test_end_key_selects_last_step(driver: Driver) -> None:
     driver.press("end")
-    future = driver.store.get(DebugView).branch
+    branch = driver.store.get(DebugView).branch
     assert (driver.step, selection.at_us(driver.store.get(DebugView), driver.store.ui)) == (
-        future.steps,
-        future.length_us,
+        branch.steps,
+        branch.length_us,
     )
 
 
@@ -255,12 +255,12 @@ def test_switching_branch_clears_command_output(driver: Driver) -> None:
     driver.press("n", "colon")
     driver.type("show leader")
     driver.press("d")
-    assert (driver.store.get(DebugView).now, driver.store.get(DebugView).command) == ("b", "")
+    assert (driver.store.get(DebugView).current_name, driver.store.get(DebugView).command) == ("b", "")
 
 
 def test_moving_selection_resets_selected_cause(driver: Driver) -> None:
     driver.press("n", "w", "down", "down", "down", "escape", "d")
-    assert driver.store.get(DebugView).now == "b"
+    assert driver.store.get(DebugView).current_name == "b"
     assert selection.debugger_state(driver.store.ui).reason == 0
 
 
@@ -281,7 +281,7 @@ def test_comparison_aligns_branches_and_shows_differences(driver: Driver) -> Non
     view, ui = driver.store.get(DebugView), driver.store.ui
     both = aligned.compared_branches(view, ui)
     assert both is not None
-    assert [future.name for future in both] == ["a", "b"]
+    assert [branch.name for branch in both] == ["a", "b"]
     lines = aligned.align_rows(*both, ())
     assert [one for one, _ in lines if one is not None] == list(both[0].rows)
     assert [other for _, other in lines if other is not None] == list(both[1].rows)
@@ -329,12 +329,12 @@ def test_jump_into_routine_traffic_selects_exact_step(driver: Driver) -> None:
     stands = driver.step
     driver.press("colon")
     driver.type("crash leader for 1s")
-    future = driver.store.get(DebugView).branch
-    assert future.fork_step == stands
+    branch = driver.store.get(DebugView).branch
+    assert branch.fork_step == stands
     assert driver.step == stands
     driver.press("n")
     assert abs(driver.row.at_us - 500_000) < 5_000
-    assert "crash" in explain_row(future.trace, driver.row)
+    assert "crash" in explain_row(branch.trace, driver.row)
 
 
 def test_arrow_keys_stop_at_last_output_line(driver: Driver) -> None:

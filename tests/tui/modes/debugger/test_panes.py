@@ -41,7 +41,7 @@ def views() -> dict[str, DebugView]:
     return {
         "nothing played": new_debug_run().view,
         "cut": cut,
-        "answered": replace(cut, asked="show", answer=("n1  leader", "  a line\tof more")),
+        "answered": replace(cut, command="show", answer=("n1  leader", "  a line\tof more")),
         "wild": finished_debug_run(Setup(seed=3, steps=3_000)).view,
         "fifty": finished_debug_run(Setup(seed=3, nodes=50, steps=3_000)).view,
         "one": finished_debug_run(Setup(seed=3, nodes=1, steps=500)).view,
@@ -72,9 +72,9 @@ def test_rows_fit_pane_and_are_hashable(name: str, sizes: tuple[tuple[int, int],
 
 
 def test_narrator_explains_election() -> None:
-    future = views()["cut"].branch
-    assert explain_row(future.trace, future.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
-    sentences = [explain_row(future.trace, row) for row in future.rows[2:8]]
+    branch = views()["cut"].branch
+    assert explain_row(branch.trace, branch.rows[0]).endswith("★ leader, ● follower, ▲ candidate.")
+    sentences = [explain_row(branch.trace, row) for row in branch.rows[2:8]]
     assert sentences == [
         "n1's election timer expires (first election). "
         "A pre-vote comes first, so that a node that cannot win does not disrupt the cluster.",
@@ -92,13 +92,13 @@ def test_narrator_explains_election() -> None:
 
 
 def test_narrator_counts_earlier_votes_with_decisive_vote() -> None:
-    future = finished_debug_run(Setup(seed=4, steps=1_000)).view.branch
+    branch = finished_debug_run(Setup(seed=4, steps=1_000)).view.branch
     decides = next(
         row
-        for row in future.rows
+        for row in branch.rows
         if any((role := turn.change("role")) and role.after == "leader" for turn in row.turns)
     )
-    assert explain_row(future.trace, decides) == (
+    assert explain_row(branch.trace, decides) == (
         "n4 votes for n3: with n5 earlier and n3's own vote, that is a majority, so n3 leads term 1."
     )
 
@@ -122,8 +122,8 @@ QUORUM_LOST = describe_role_change(RoleReason(RoleEvent.QUORUM_LOST, duration_ms
 )
 def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) -> None:
     """In the second run, n1 receives three requests."""
-    future = finished_debug_run(setup).view.branch
-    assert any(explain_row(future.trace, row).startswith(said) for row in future.rows)
+    branch = finished_debug_run(setup).view.branch
+    assert any(explain_row(branch.trace, row).startswith(said) for row in branch.rows)
 
 
 @pytest.mark.parametrize(
@@ -138,8 +138,8 @@ def test_narrator_gives_each_voters_rejection_reason(setup: Setup, said: str) ->
     ],
 )
 def test_narrator_uses_singular_for_one_node(setup: Setup, said: str) -> None:
-    future = finished_debug_run(setup).view.branch
-    assert said in [explain_row(future.trace, row) for row in future.rows]
+    branch = finished_debug_run(setup).view.branch
+    assert said in [explain_row(branch.trace, row) for row in branch.rows]
 
 
 def test_three_node_diagram_has_full_labels_on_small_terminal() -> None:
@@ -153,9 +153,9 @@ def test_narrator_reports_lost_vote_as_not_needed() -> None:
     run = finished_debug_run()
     elects = next(row for row in run.view.branch.rows if row.message_kind == "VoteResponse")
     asyncio.run(run.ask(f"drop m{elects.messages[-1]}", 0))
-    future = run.view.branch
-    lost = next(row for row in future.rows if elects.messages[-1] in row.messages)
-    assert explain_row(future.trace, lost).endswith(
+    branch = run.view.branch
+    lost = next(row for row in branch.rows if elects.messages[-1] in row.messages)
+    assert explain_row(branch.trace, lost).endswith(
         "is lost: dropped by the user. n1 has enough votes without this one."
     )
 
@@ -177,9 +177,9 @@ def test_narrator_reports_vote_count_after_lost_vote(nodes: int) -> None:
     assert place is not None
     lost = asyncio.run(run.ask(f"drop m{place.message}", place.step))
     assert lost is not None
-    future = run.view.branch
-    row = next(row for row in future.rows if place.message in row.messages)
-    assert explain_row(future.trace, row).endswith("n1 has 2 votes, including its own, and needs 3.")
+    branch = run.view.branch
+    row = next(row for row in branch.rows if place.message in row.messages)
+    assert explain_row(branch.trace, row).endswith("n1 has 2 votes, including its own, and needs 3.")
 
 
 def test_status_line_prefers_branch_command_to_search() -> None:
@@ -197,7 +197,7 @@ def test_status_line_prefers_branch_command_to_search() -> None:
 
 
 def test_overflowing_output_lines_are_counted() -> None:
-    view = replace(views()["cut"], asked="show", answer=tuple(f"line {number}" for number in range(9)))
+    view = replace(views()["cut"], command="show", answer=tuple(f"line {number}" for number in range(9)))
     ui = ui_state(screen="time", pane=3)
     shown = lines(MODES.load_selector("reasons")(view, ui, 40, 6))
     assert shown[-2:] == [" line 3", "        … 5 more lines: ↓"]
@@ -275,15 +275,15 @@ def test_status_row_claims_nothing_before_tracing_began() -> None:
     run.finish()
     run.trace = run.trace.trimmed_to(1_000, run.nodes)
     run.trace.events.insert(0, ExternalEvent(1, ProcessChanged(1, "n1", "up", 7, 1, "started")))
-    future = build_branch(run)
-    view = DebugView(source="trace", branches=(future,), now=future.name)
+    branch = build_branch(run)
+    view = DebugView(source="trace", branches=(branch,), current_name=branch.name)
     (shown,) = lines(MODES.load_selector("time_state")(view, ui_state(DebuggerState(row=0), screen="time"), 120, 1))
     assert "leader unknown" in shown
     assert "committed" not in shown
     heading = lines(MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=0), screen="time"), 118, 20))[0]
     assert re.findall(r"term (\S+)", heading) == ["?"] * 5
     heading = lines(
-        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(future.rows)), screen="time"), 118, 20)
+        MODES.load_selector("diagram")(view, ui_state(DebuggerState(row=len(branch.rows)), screen="time"), 118, 20)
     )[0]
     assert re.findall(r"term (\S+)", heading) == ["2"] * 5
 
@@ -305,8 +305,8 @@ def test_message_pane_quotes_the_structured_vote_reason() -> None:
 
 
 def test_narrator_reports_membership_changes() -> None:
-    future = views()["wild"].branch
-    said = [explain_row(future.trace, row) for row in future.rows]
+    branch = views()["wild"].branch
+    said = [explain_row(branch.trace, row) for row in branch.rows]
     assert "n1 sends entry 20 to n4: n4 leaves the cluster." in said
     assert "n1 sends entry 21 to n4: n4 becomes a learner." in said
     assert "n1 sends entry 22 to n4: n4 becomes a voter." in said
@@ -321,10 +321,10 @@ def test_restart_is_distinguished_from_resume(previous_state: str, said: str) ->
 
 
 def test_messages_and_steps_inside_fold_map_to_its_row() -> None:
-    future = views()["wild"].branch
+    branch = views()["wild"].branch
     hidden = 0
-    for place, row in enumerate(future.rows):
+    for place, row in enumerate(branch.rows):
         for one in row.inside or (row,):
-            assert {selection.row_index_of_message(future, (), number) for number in one.messages} <= {place}
+            assert {selection.row_index_of_message(branch, (), number) for number in one.messages} <= {place}
             hidden += len(one.messages) * bool(row.inside)
     assert hidden > 500

@@ -228,7 +228,7 @@ def _explain_append(row: DiagramRow, sent: Sequence[SentMessage]) -> str:
     truncation = next((turn for turn in row.turns if turn.truncated is not None), None)
     if truncation is not None and truncation.truncated is not None:
         entries_text = f"{truncation.node} has {entry_range(*truncation.truncated)} from another term, in conflict with {leader}'s log"
-        pronoun = "it" if truncation.truncated[0] == truncation.cut[1] else "them"
+        pronoun = "it" if truncation.truncated[0] == truncation.truncated[1] else "them"
         return f"{entries_text}. {truncation.node} truncates {pronoun} and appends {leader}'s entries."
     follows = [
         turn.node for turn in row.turns if (change := turn.change("leader")) is not None and change.after == leader
