@@ -1,10 +1,11 @@
 """On-call drills: a service processes batches of work, and an incident affects every batch until the trainee fixes it.
 
-`plan` defines the batches and the candidate root causes, `actions` parses the trainee's commands, `session` runs the
-drill, `scoring` grades it and `debrief` explains it. A baseline batch runs before the incident starts; an affected
-batch runs after.
+A batch is one run of the service's workload. Baseline batches run before the incident starts, and affected batches
+after it. The trainee acknowledges the page, diagnoses the root cause, applies mitigations and resolves the incident.
 
-Saved drills and specs store some fields under older names: `struck` means affected, `deed` an action, `harm` customer
-impact, `cure` a fix, `toggle` a setting, `untouched` unmitigated, and `par` a target time. The stored verbs `take`,
-`set` and `over` are the commands `ack`, `mitigate` and `resolve`.
+`plan` defines the batches and the candidate root causes, `actions` parses the trainee's commands, `session` runs the
+drill, `scoring` grades it and `debrief` explains it.
+
+Saved drills keep the words of earlier releases. Where a stored word differs from the name in the code, it appears only
+in a constant (such as `actions.Verb`) or in `msgspec.field(name=...)`.
 """

@@ -1,14 +1,17 @@
-"""Parser for drill commands, typed at the console or read from a script:
+"""Parses the trainee's commands, which are typed at the on-call console or read from a drill script:
 
     at 6 ack                             # seconds after the page
     at 20 pin history/w1                 # pin a log file as evidence
     at 25 diagnose expired_lock          # a root cause's id or letter, or a phrase that only one contains
     at 27 note w1 paused with the lock   # the summary of the post-mortem
     at 28 hint                           # each hint costs points
-    at 30 mitigate fencing on            # live settings apply immediately, others from the next batch
-    at 32 restart payd                   # affects only the running batch
+    at 30 mitigate fencing on            # change a setting of the service
+    at 32 restart payd                   # restart a process
     at 40 status                         # printed, but not recorded
-    batch 9 resolve                      # when that batch starts
+    batch 9 resolve                      # when the ninth batch (run of the service's workload) starts
+
+`console` performs the parsed actions, and `queries` handles read-only commands such as `log`. All errors in a script
+are reported together, each with its location, before the drill starts.
 
 All errors in a script are reported together, each with its location, before the drill starts.
 """
@@ -16,7 +19,8 @@ All errors in a script are reported together, each with its location, before the
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from enum import StrEnum
 
 import msgspec
 from msgspec.structs import force_setattr
@@ -31,21 +35,35 @@ from scenarios.card.model import IncidentSpec, parse_setting
 from scenarios.card.view import KINDS
 from scenarios.drill.plan import Choice
 
-# As stored in saved drills, except `status`, which is never recorded.
-VERBS = ("take", "status", "pin", "diagnose", "note", "hint", "set", "restart", "over")
-# Alias -> stored verb.
+
+class Verb(StrEnum):
+    """The kinds of action. Each value is the word that saved drills store, and can also be typed as a command."""
+
+    ACKNOWLEDGE = "take"
+    STATUS = "status"  # never recorded
+    PIN = "pin"
+    DIAGNOSE = "diagnose"
+    NOTE = "note"
+    HINT = "hint"
+    MITIGATE = "set"
+    RESTART = "restart"
+    RESOLVE = "over"
+
+
+VERBS = tuple(verb.value for verb in Verb)
+# The commands that help, messages and timelines show in place of the stored word.
+_COMMAND_NAMES: dict[str, str] = {Verb.ACKNOWLEDGE: "ack", Verb.MITIGATE: "mitigate", Verb.RESOLVE: "resolve"}
+# Maps each alternative spelling to its `Verb`, or to a read-only command of `queries`.
 _ALIASES = {
-    "ack": "take",
-    "acknowledge": "take",
-    "mitigate": "set",
-    "resolve": "over",
-    "causes": "answers",
+    "ack": Verb.ACKNOWLEDGE.value,
+    "acknowledge": Verb.ACKNOWLEDGE.value,
+    "mitigate": Verb.MITIGATE.value,
+    "resolve": Verb.RESOLVE.value,
+    "answers": "causes",
     "logs": "log",
     "grep": "find",
     "search": "find",
 }
-# Verb -> the word shown in help, messages and timelines.
-_COMMAND_NAMES = {"take": "ack", "set": "mitigate", "over": "resolve", "answers": "causes"}
 _LINE = re.compile(
     r"\s*(?:(?P<when>at|batch)\s+(?P<time>\S+)\s+)?(?P<verb>\S+)(?:\s+(?P<rest>.*?))?\s*\Z", re.IGNORECASE
 )
@@ -57,21 +75,23 @@ class DrillAction(msgspec.Struct, frozen=True):
     """A command of the trainee.
 
     Attributes:
-        what: The argument: a log file, a root cause, "SETTING=VALUE", a process, a note, or the text of a hint.
-        at_s: For scripts, the seconds after the first page at which to perform it.
-        batch: For scripts, the batch at whose start to perform it instead; 0 for none.
+        verb: The value of a `Verb`.
+        argument: A log file, the text of a root cause, "SETTING=VALUE", a process, a note, or the text of a hint.
+        at_s: In a script, the seconds after the first page at which to perform the action.
+        batch: In a script, the batch at whose start to perform the action instead; 0 for none.
+        root_cause_id: For a diagnosis, the id of the chosen root cause.
     """
 
     verb: str
     what: str = ""
     at_s: float = 0.0
     batch: int = 0
-    answer_id: str = ""  # of a diagnosis; `what` is its text
+    root_cause_id: str = msgspec.field(default="", name="answer_id")
 
     def __post_init__(self) -> None:
-        # Drills saved before answers had ids use the stored text as the id.
-        if self.verb == "diagnose" and not self.answer_id:
-            force_setattr(self, "answer_id", self.what)
+        # Drills saved before root causes had ids use the stored text as the id.
+        if self.verb == Verb.DIAGNOSE and not self.root_cause_id:
+            force_setattr(self, "root_cause_id", self.what)
 
 
 class InvalidAction(UsageError):
@@ -82,14 +102,14 @@ class InvalidAction(UsageError):
         self.column = column
 
 
-def stored_verb(word: str) -> str:
-    """Map a typed command or alias to its stored verb: `ack` to `take`. Other words are only lowercased."""
+def resolve_alias(word: str) -> str:
+    """Lowercase a typed command, and replace an alias with what it stands for, such as `ack` with its `Verb`."""
     return _ALIASES.get(word.lower(), word.lower())
 
 
 def command_name(word: str) -> str:
-    """Map a verb or alias to the command that help shows: `take` and `acknowledge` to `ack`."""
-    verb = stored_verb(word)
+    """Return the spelling of a command that help and messages use, given its `Verb` or any alias."""
+    verb = resolve_alias(word)
     return _COMMAND_NAMES.get(verb, verb)
 
 
@@ -113,7 +133,7 @@ def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, sc
     """Parse one command, or raise `InvalidAction`. Set `scripted` if the line comes from a file."""
     match = _LINE.match(line)
     assert match is not None, "a line with a word in it matches"
-    verb = stored_verb(match["verb"])
+    verb = resolve_alias(match["verb"])
     part = "verb"
     try:
         if verb not in VERBS:
@@ -123,10 +143,10 @@ def parse_action(line: str, spec: IncidentSpec, choices: Sequence[Choice], *, sc
         part = "time"
         at_s, batch = _parse_schedule((match["when"] or "").lower(), match["time"])
         part = "rest"
-        if verb == "diagnose":
+        if verb == Verb.DIAGNOSE:
             choice = _select_choice(match["rest"] or "", choices, scripted=scripted)
             return DrillAction(verb, choice.text, at_s, batch, choice.id)
-        return DrillAction(verb, _ARGUMENT_READERS[verb](match["rest"] or "", spec), at_s, batch)
+        return DrillAction(verb, _ARGUMENT_PARSERS[verb](match["rest"] or "", spec), at_s, batch)
     except UsageError as error:
         raise InvalidAction(str(error), 1 + (match.start(part) if match[part] else match.end("verb"))) from None
 
@@ -148,7 +168,7 @@ def _parse_seconds(text: str) -> float:
     return after_us / SECOND
 
 
-def _no_argument(rest: str, spec: IncidentSpec) -> str:
+def _parse_no_argument(rest: str, spec: IncidentSpec) -> str:
     if rest:
         raise UsageError(f"unexpected argument {rest!r}: this command takes none")
     return ""
@@ -163,21 +183,21 @@ def _parse_log_file(rest: str, spec: IncidentSpec) -> str:
 
 
 def _select_choice(rest: str, choices: Sequence[Choice], *, scripted: bool) -> Choice:
-    """Select an answer by its letter, its id, or words that only one answer contains.
+    """Select a root cause by its letter, its id, or a phrase that only one root cause contains.
 
-    A script may predate a rewording, so it is matched against former wordings first. For typed commands the current
-    text comes first.
+    A script may have been written before a root cause was reworded, so its phrase is matched against the former
+    wordings first. A typed phrase is matched against the current wordings first.
     """
-    wanted = " ".join(rest.strip("\"'“”").lower().split())
-    if len(wanted) == 1:
+    phrase = " ".join(rest.strip("\"'“”").lower().split())
+    if len(phrase) == 1:
         letters = dict(zip("abcdefgh", choices, strict=False))
-        if wanted not in letters:
-            raise UsageError(f"diagnose: unknown option {wanted.upper()} (choose from A to {max(letters).upper()})")
-        return letters[wanted]
-    by_id = [choice for choice in choices if choice.id == wanted]
-    by_text = [choice for choice in choices if wanted and wanted in choice.text.lower()]
+        if phrase not in letters:
+            raise UsageError(f"diagnose: unknown option {phrase.upper()} (choose from A to {max(letters).upper()})")
+        return letters[phrase]
+    by_id = [choice for choice in choices if choice.id == phrase]
+    by_text = [choice for choice in choices if phrase and phrase in choice.text.lower()]
     by_former_text = [
-        choice for choice in choices if wanted and any(wanted in text.lower() for text in choice.formerly)
+        choice for choice in choices if phrase and any(phrase in text.lower() for text in choice.formerly)
     ]
     for matches in (by_id, by_former_text, by_text) if scripted else (by_id, by_text or by_former_text):
         if len(matches) == 1:
@@ -196,7 +216,7 @@ def _parse_note(rest: str, spec: IncidentSpec) -> str:
 
 
 def _parse_setting(rest: str, spec: IncidentSpec) -> str:
-    """Parse `SETTING VALUE`. Errors reveal no more than the `settings` command, since the drill may be blind."""
+    """Parse `SETTING VALUE`. Errors reveal no more about the incident than the `settings` command does."""
     text, _, value = rest.replace("=", " ").partition(" ")
     adjustable = tuple(setting for setting in spec.toggle if not setting.staged)
     names = [setting.name for setting in adjustable]
@@ -222,13 +242,13 @@ def visible_processes(spec: IncidentSpec) -> tuple[str, ...]:
     )
 
 
-_ARGUMENT_READERS = {
-    "take": _no_argument,
-    "over": _no_argument,
-    "hint": _no_argument,
-    "pin": _parse_log_file,
-    "note": _parse_note,
-    "set": _parse_setting,
-    "restart": _parse_process,
-    "status": _no_argument,
+_ARGUMENT_PARSERS: dict[str, Callable[[str, IncidentSpec], str]] = {
+    Verb.ACKNOWLEDGE: _parse_no_argument,
+    Verb.RESOLVE: _parse_no_argument,
+    Verb.HINT: _parse_no_argument,
+    Verb.PIN: _parse_log_file,
+    Verb.NOTE: _parse_note,
+    Verb.MITIGATE: _parse_setting,
+    Verb.RESTART: _parse_process,
+    Verb.STATUS: _parse_no_argument,
 }

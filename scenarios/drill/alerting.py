@@ -16,7 +16,7 @@ class AlertMonitor:
     Alerts cover only the workload phase of a run, not its startup or shutdown.
 
     Attributes:
-        baselines: The value of each alert's measure in the last baseline batch.
+        baselines: The value of each alert's metric in the last baseline batch, by metric.
     """
 
     def __init__(self, spec: IncidentSpec, scale: float, page: Callable[[AlertFired], None]) -> None:
@@ -33,6 +33,7 @@ class AlertMonitor:
         self._ended_ns = 0
 
     def start_workload(self, at_ns: int) -> None:
+        """Start evaluating the rules for a workload that began at `at_ns`."""
         self._evaluators = [
             AlertEvaluator(rule, at_ns, self._scale, rule.baseline(self.baselines)) for rule in self._rules
         ]
@@ -59,7 +60,7 @@ class AlertMonitor:
                 self._page(alert)
 
     def finish(self, *, baseline: bool) -> None:
-        """Store the baselines, or check the rules a last time for an affected batch.
+        """End a batch: store the metrics of a baseline batch, or check the rules a last time for an affected one.
 
         Call this after the last record, which can arrive after the end of the workload.
         """

@@ -1,4 +1,4 @@
-"""The attach server and client of a drill, for instructors and observers.
+"""The server and client through which instructors and observers join a running drill (`faultline drill --join`).
 
 An instructor sees the root cause and may intervene. An observer sees only what the trainee sees.
 
@@ -28,8 +28,9 @@ from cluster.net.framing import Codec
 from cluster.runtime.platform import list_named_sockets, named_socket, named_socket_address, peer_is_same_user
 from scenarios.card.model import IncidentSpec
 from scenarios.drill.debrief import describe_key_signal
+from scenarios.drill.driver import ResultCallback
 from scenarios.drill.plan import Plan
-from scenarios.drill.session import Answer, DrillSession
+from scenarios.drill.session import DrillSession
 
 Role = Literal["instructor", "observer"]
 ATTACHED_CLIENTS_MAX = 16
@@ -72,7 +73,7 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
         self._session = session
         self._spec = spec
         self._plan = plan
-        self._began_s = time.monotonic() - session.log().lasted_s
+        self._began_s = time.monotonic() - session.log().duration_s
         self._backlog: list[DrillMessage] = []
         self._ended = False
         session.listeners.append(self._broadcast)
@@ -117,7 +118,7 @@ class DrillAttachServer(AttachServer["_ClientConnection"]):
         if not any(other.role == "instructor" for other in self.clients):
             self._session.set_hold(False)  # no instructor is left to release the hold
 
-    def execute(self, text: str, on_result: Answer) -> str:
+    def execute(self, text: str, on_result: ResultCallback) -> str:
         """Run an instructor's command and return the immediate response. Raise `UsageError` if it is invalid.
 
         The result of `inject` is passed to `on_result` later.

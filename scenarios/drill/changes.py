@@ -1,4 +1,4 @@
-"""The change log of a drill: settings and restarts by the trainee, and settings changed by releases."""
+"""Builds the service's change log: the trainee's mitigations and restarts, and the settings changed by releases."""
 
 from __future__ import annotations
 
@@ -6,31 +6,32 @@ from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from math import inf
 
+from scenarios.drill.actions import Verb
 from scenarios.drill.observations import Change
 from scenarios.drill.scoring import ActionRecord, BatchResult
 
-# The start time of a batch and its settings.
-Settings = tuple[float, Mapping[str, str]]
+# The start time of the running batch, and its settings.
+RunningBatch = tuple[float, Mapping[str, str]]
 
 
 def list_changes(
-    batches: Sequence[BatchResult], actions: Sequence[ActionRecord], running_batch: Settings | None = None
+    batches: Sequence[BatchResult], actions: Sequence[ActionRecord], running_batch: RunningBatch | None = None
 ) -> tuple[Change, ...]:
     """List all changes in time order. `running_batch` describes the batch that is still running, if any.
 
     A setting that differs from the previous batch is attributed to a release unless the trainee set it.
     """
-    setting_changes = [record for record in actions if record.deed.verb == "set"]
+    setting_changes = [record for record in actions if record.deed.verb == Verb.MITIGATE]
     changes = [
         Change(record.at_s, "trainee", f"restarted {record.deed.what}")
         for record in actions
-        if record.deed.verb == "restart"
+        if record.deed.verb == Verb.RESTART
     ]
     changes += [
-        Change(record.at_s, "trainee", f"{record.deed.what} ({record.effect})", record.since_s)
+        Change(record.at_s, "trainee", f"{record.deed.what} ({record.effect})", record.delayed_until_s)
         for record in setting_changes
     ]
-    settings = [(batch.began_s, batch.ended_s, batch.toggles) for batch in batches]
+    settings = [(batch.began_s, batch.ended_s, batch.settings) for batch in batches]
     settings += [(running_batch[0], inf, dict(running_batch[1]))] if running_batch is not None else []
     for (_, _, before), (began_s, ended_s, after) in pairwise(settings):
         changed = (f"{name}={value}" for name, value in after.items() if before.get(name) != value)

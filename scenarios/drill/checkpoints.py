@@ -18,7 +18,7 @@ from pathlib import Path
 
 from cluster.core.errors import EnvironmentFailed
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.history import FORMAT, OPEN_NAME, Checkpoint, ClaimedCheckpoint, list_resumable, write
+from scenarios.drill.history import CHECKPOINT_NAME, FORMAT, Checkpoint, ClaimedCheckpoint, list_resumable, write
 from scenarios.drill.scoring import score_drill
 from scenarios.drill.session import DrillSession
 
@@ -26,11 +26,11 @@ from scenarios.drill.session import DrillSession
 def claim_checkpoint(folder: Path | None, seed: int | None) -> ClaimedCheckpoint | None:
     """Claim the newest resumable drill (with `seed`, if given) by renaming its file. Return None if none exists."""
     for path, drill in reversed(list_resumable(folder)):
-        if seed in (None, drill.log.plan.seed) and drill.rest is not None:
+        if seed in (None, drill.log.plan.seed) and drill.resume_state is not None:
             claimed = _checkpoint_path(path.parent)
             with suppress(FileNotFoundError):  # another terminal claimed it first
                 path.rename(claimed)
-                return ClaimedCheckpoint(claimed, drill.log, drill.rest, drill.blind)
+                return ClaimedCheckpoint(claimed, drill.log, drill.resume_state, drill.blind)
     return None
 
 
@@ -41,9 +41,9 @@ def checkpointing(
     spec: IncidentSpec,
     *,
     blind: bool,
-    before: ClaimedCheckpoint | None = None,
+    resumed: ClaimedCheckpoint | None = None,
 ) -> Iterator[Path | None]:
-    """Write a checkpoint after each drill event and yield its path. `before` is the checkpoint being resumed.
+    """Write a checkpoint after each drill event and yield its path. `resumed` is the checkpoint being resumed.
 
     The file is removed on normal exit and on ctrl+c. Other exits look like a lost terminal, so a caller that quits
     in another way must remove the file itself.
@@ -51,7 +51,7 @@ def checkpointing(
     if folder is None:
         yield None
         return
-    path = before.file if before is not None else _checkpoint_path(folder)
+    path = resumed.file if resumed is not None else _checkpoint_path(folder)
 
     def write_checkpoint(_: str = "") -> None:
         log = session.log()
@@ -65,7 +65,7 @@ def checkpointing(
                     log,
                     score_drill(log, spec.drill),
                     ended=False,
-                    rest=session.resume_state(),
+                    resume_state=session.resume_state(),
                 ),
             )
 
@@ -86,4 +86,4 @@ def checkpointing(
 
 
 def _checkpoint_path(folder: Path) -> Path:
-    return folder / OPEN_NAME.format(stamp=time.strftime("%Y%m%d-%H%M%S"), pid=os.getpid())
+    return folder / CHECKPOINT_NAME.format(stamp=time.strftime("%Y%m%d-%H%M%S"), pid=os.getpid())

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.actions import VERBS, command_name, parse_action, stored_verb
+from scenarios.drill.actions import VERBS, Verb, command_name, parse_action, resolve_alias
 from scenarios.drill.plan import Plan
 from scenarios.drill.scoring import HINT_COST
 
@@ -41,13 +41,15 @@ def complete_line(
     adjustable = {setting.name: setting.values for setting in spec.toggle if not setting.staged}
     arguments = {
         "log": processes,
-        "restart": processes,
-        "pin": files,
-        "diagnose": tuple("ABCDEFGH"[: len(plan.answers)]),
-        "set": tuple(f"{name} {value}" for value in adjustable.get(name, ())) if has_name else tuple(adjustable),
+        Verb.RESTART: processes,
+        Verb.PIN: files,
+        Verb.DIAGNOSE: tuple("ABCDEFGH"[: len(plan.choice_texts)]),
+        Verb.MITIGATE: tuple(f"{name} {value}" for value in adjustable.get(name, ()))
+        if has_name
+        else tuple(adjustable),
     }
     return tuple(
-        f"{verb} {word}" for word in arguments.get(stored_verb(verb), ()) if word.lower().startswith(rest.lower())
+        f"{verb} {word}" for word in arguments.get(resolve_alias(verb), ()) if word.lower().startswith(rest.lower())
     )
 
 
@@ -58,7 +60,7 @@ def explain_line(text: str, spec: IncidentSpec, plan: Plan) -> tuple[str, ...]:
     if name not in USAGES:
         found = [word for word in USAGES if word.startswith(name)]
         return (" · ".join(found or USAGES),)
-    if stored_verb(verb) not in VERBS or not rest:
+    if resolve_alias(verb) not in VERBS or not rest:
         return (USAGES[name],)
     try:
         action = parse_action(text, spec, plan.choices)

@@ -9,19 +9,19 @@ from msgspec.structs import replace
 
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import DrillAction, command_name
+from scenarios.drill.actions import DrillAction, Verb, command_name
 from scenarios.drill.driver import Driver
 from scenarios.drill.journal import Journal
 from scenarios.drill.scoring import ActionRecord
 
-COMPARISON = "one unmitigated batch will run for comparison"
+COMPARISON_NOTICE = "one unmitigated batch will run for comparison"
 
 
 class Console:
     """Applies actions through the driver and records them in the journal.
 
     Attributes:
-        resolve_requested: The last `resolve` came after a clean batch. One that comes earlier is rejected.
+        resolve_requested: Whether the last `resolve` was accepted, which requires that the latest batch was clean.
         resolved_while_idle: Set when `resolve` succeeds between two batches, so that the session stops waiting.
     """
 
@@ -43,7 +43,7 @@ class Console:
         journal = self._journal
         if not journal.alerts:
             return f"{journal.progress}; no alerts"
-        acknowledged = any(record.deed.verb == "take" for record in journal.actions)
+        acknowledged = any(record.deed.verb == Verb.ACKNOWLEDGE for record in journal.actions)
         state = "acknowledged" if acknowledged else "not acknowledged"
         return f"{journal.progress}; last alert {journal.alerts[-1].name}, {state}"
 
@@ -55,20 +55,20 @@ class Console:
 
     def perform(self, action: DrillAction) -> str:
         """Perform an action and return its result, if it has one. Raise `UsageError` if it is not possible now."""
-        if action.verb == "status":
+        if action.verb == Verb.STATUS:
             return self.status
-        if action.verb in ("take", "hint", "over") and not self._journal.paged.is_set():
+        if action.verb in (Verb.ACKNOWLEDGE, Verb.HINT, Verb.RESOLVE) and not self._journal.paged.is_set():
             raise UsageError(f"{command_name(action.verb)}: you have not been paged yet")
         effect = ""
-        if action.verb == "set":
+        if action.verb == Verb.MITIGATE:
             effect = self._driver.change_setting(action.what)
-        elif action.verb == "restart":
+        elif action.verb == Verb.RESTART:
             effect = self._driver.restart(action.what)
-        elif action.verb == "over":
+        elif action.verb == Verb.RESOLVE:
             effect = self._resolve()
-        elif action.verb == "hint":
+        elif action.verb == Verb.HINT:
             action = replace(action, what=self._next_hint())
-        elif action.verb == "pin":
+        elif action.verb == Verb.PIN:
             self._check_log_file(action.what)
         self._journal.add_action(ActionRecord(self._journal.now_s(), action, effect))
         return effect
@@ -77,7 +77,7 @@ class Console:
         """Perform an action from a script. Errors are announced instead of raised, since a script cannot retry."""
         try:
             result = self.perform(action)
-            if action.verb == "status":
+            if action.verb == Verb.STATUS:
                 self._journal.announce(result)
         except UsageError as error:
             self._journal.announce(str(error))
@@ -85,7 +85,7 @@ class Console:
     def resume(self) -> None:
         """Recompute `resolve_requested` after the journal was restored."""
         journal = self._journal
-        requested_s = max((record.at_s for record in journal.actions if record.deed.verb == "over"), default=0.0)
+        requested_s = max((record.at_s for record in journal.actions if record.deed.verb == Verb.RESOLVE), default=0.0)
         before = [batch for batch in journal.affected if batch.ended_s <= requested_s]
         self.resolve_requested = bool(before) and before[-1].clean
 
@@ -95,7 +95,7 @@ class Console:
             raise UsageError(f"unknown log file {file!r}{did_you_mean(file, known)}; choose from {', '.join(known)}")
 
     def _next_hint(self) -> str:
-        given = sum(record.deed.verb == "hint" for record in self._journal.actions)
+        given = sum(record.deed.verb == Verb.HINT for record in self._journal.actions)
         if given == len(self._hints):
             raise UsageError("hint: no hints left")
         return self._hints[given]
@@ -108,7 +108,7 @@ class Console:
             return "rejected: the service has not recovered yet"
         if not self._journal.recovered:
             return "pending: the next batch must also be clean"
-        comparison = f"; {COMPARISON}" if self._driver.needs_comparison else ""
+        comparison = f"; {COMPARISON_NOTICE}" if self._driver.needs_comparison else ""
         if self._journal.running:
             return f"pending: the running batch must also be clean{comparison}"
         self.resolved_while_idle.set()

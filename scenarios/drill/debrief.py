@@ -1,7 +1,7 @@
 """The debrief after a drill: root cause, timeline and follow-up actions, as text and as a post-mortem draft.
 
-Numbers come from the log and the score, and explanations from the incident spec. Whatever only the trainee can know
-is marked TODO.
+Numbers come from the drill's log and score, and explanations from the incident spec. The post-mortem marks the parts
+that the trainee has to write with TODO.
 """
 
 from __future__ import annotations
@@ -13,11 +13,13 @@ from typing import NamedTuple
 
 from cluster.text.escaping import escape_markdown, markdown_code
 from scenarios.card.model import Drill, IncidentSpec
+from scenarios.drill.actions import Verb
 from scenarios.drill.changes import list_changes
-from scenarios.drill.effects import SAME
+from scenarios.drill.effects import SERVED_TOLERANCE
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.scoring import (
     HINT_COST,
+    IMPACT_PART,
     MAX_POINTS,
     PART_NAMES,
     SERVED_MIN,
@@ -47,7 +49,7 @@ def build_timeline(log: DrillLog) -> list[tuple[float, str]]:
 def _releases(log: DrillLog) -> Iterator[tuple[float, str]]:
     """Yield the releases of the change log, marked as unrelated to the incident or as its trigger."""
     harmless = {release.setting for release in log.plan.releases}
-    incident_start_s = next((batch.began_s for batch in log.batches if batch.struck), None)
+    incident_start_s = next((batch.began_s for batch in log.batches if batch.affected), None)
     harmful: dict[float, list[str]] = {}
     for change in list_changes(log.batches, log.deeds):
         if change.author == "release" and change.text in harmless:
@@ -76,8 +78,10 @@ def format_points(score: Score) -> str:
 
 def describe_evidence(log: DrillLog) -> str:
     """Describe the pinned log files and the files that show the root cause."""
-    pinned = dict.fromkeys(record.deed.what for record in log.deeds if record.deed.verb == "pin")
-    evidence_files = sorted({file for batch in log.batches if batch.struck for file in batch.shown_by if "/" in file})
+    pinned = dict.fromkeys(record.deed.what for record in log.deeds if record.deed.verb == Verb.PIN)
+    evidence_files = sorted(
+        {file for batch in log.batches if batch.affected for file in batch.evidence_files if "/" in file}
+    )
     shown = f"; relevant logs: {', '.join(evidence_files)}" if evidence_files else ""
     return f"pinned {', '.join(pinned) or 'nothing'}{shown}"
 
@@ -86,33 +90,38 @@ def describe_key_signal(spec: IncidentSpec) -> str:
     return f"Key signal: {' '.join(spec.drill.telltale.split())}."
 
 
-def why_not(spec: IncidentSpec, answer_id: str) -> str:
-    """Return the spec's reason why an answer is wrong, or "". In older drills the id is the answer's wording."""
+def explain_wrong_diagnosis(spec: IncidentSpec, root_cause_id: str) -> str:
+    """Return the evidence that rules out a root cause, or "". In older drills the id is the root cause's text."""
     return next(
         (
             diagnosis.why_not
             for diagnosis in spec.drill.diagnosis
-            if answer_id in (diagnosis.id, *diagnosis.formerly, diagnosis.text)
+            if root_cause_id in (diagnosis.id, *diagnosis.formerly, diagnosis.text)
         ),
         "",
     )
 
 
-def settings_changed(log: DrillLog, spec: IncidentSpec) -> list[str]:
+def describe_changed_settings(log: DrillLog, spec: IncidentSpec) -> list[str]:
     """Return the last value of each setting that the trainee changed, with its help text, as Markdown."""
     helps = {toggle.name: toggle.help for toggle in spec.toggle}
-    last = {record.deed.what.partition("=")[0]: record.deed.what for record in log.deeds if record.deed.verb == "set"}
+    last = {
+        record.deed.what.partition("=")[0]: record.deed.what
+        for record in log.deeds
+        if record.deed.verb == Verb.MITIGATE
+    }
     return [f"{markdown_code(setting)}: {escape_markdown(helps.get(name, ''))}" for name, setting in last.items()]
 
 
-class Effect(NamedTuple):
-    """The measured effect of settings that took effect together.
+class ObservedEffect(NamedTuple):
+    """The effect of the trainee's mitigations that took effect in the same batch, as observed during the drill.
 
     Attributes:
+        settings: The changes, each as `SETTING=VALUE`.
         before: The violations in the last batch before the change, if there was one.
         after: The violations in the first batch that started with the change, if there was one.
-        served_before: The share of the expected work that the batch before completed, from 0 to 1.
-        served_after: The same for the batch after.
+        served_before: The share of the expected work that was completed before the change, from 0 to 1.
+        served_after: The same share after the change.
     """
 
     settings: tuple[str, ...]
@@ -133,30 +142,34 @@ class Effect(NamedTuple):
 
     @property
     def helped(self) -> bool | None:
-        """Whether the change helped; None if unknown or unchanged. Avoiding violations by not serving is no help."""
+        """Whether the change helped; None if unknown or unchanged. A change that stops serving requests did not."""
         if self.before is None or self.after is None:
             return None
         more_served = self.served_after - self.served_before
-        if self.after > self.before or (more_served < -SAME and self.served_after < SERVED_MIN):
+        if self.after > self.before or (more_served < -SERVED_TOLERANCE and self.served_after < SERVED_MIN):
             return False
-        return True if self.after < self.before or (more_served > SAME and self.served_before < SERVED_MIN) else None
+        return (
+            True
+            if self.after < self.before or (more_served > SERVED_TOLERANCE and self.served_before < SERVED_MIN)
+            else None
+        )
 
     def _served(self, shares: str) -> str:
         return f", {shares} served" if min(self.served_before, self.served_after) < SERVED_MIN else ""
 
 
-def measure_effects(log: DrillLog) -> list[Effect]:
+def measure_effects(log: DrillLog) -> list[ObservedEffect]:
     """Return the effect of each setting change, grouped by the first batch that ran with it."""
-    affected = [batch for batch in log.batches if batch.struck and not batch.invalid]
-    effects: dict[int, Effect] = {}
-    for record in (record for record in log.deeds if record.deed.verb == "set"):
-        after = next((batch for batch in affected if batch.began_s >= record.in_force_s), None)
+    affected = [batch for batch in log.batches if batch.affected and not batch.invalid]
+    effects: dict[int, ObservedEffect] = {}
+    for record in (record for record in log.deeds if record.deed.verb == Verb.MITIGATE):
+        after = next((batch for batch in affected if batch.began_s >= record.effective_s), None)
         before = next((batch for batch in reversed(affected) if batch.ended_s <= record.at_s), None)
         number = after.number if after is not None else 0
         if number in effects:
             effects[number] = effects[number]._replace(settings=(*effects[number].settings, record.deed.what))
             continue
-        effects[number] = Effect(
+        effects[number] = ObservedEffect(
             (record.deed.what,),
             before.violations if before is not None else None,
             after.violations if after is not None else None,
@@ -166,7 +179,7 @@ def measure_effects(log: DrillLog) -> list[Effect]:
     return list(effects.values())
 
 
-def faults_of_batch(batch: BatchResult) -> tuple[str, ...]:
+def list_injected_faults(batch: BatchResult) -> tuple[str, ...]:
     """Return the faults that the spec injected into a batch, such as "pause w1". The lab drill has none to list."""
     if not batch.run_dir:
         return ()
@@ -183,29 +196,33 @@ def faults_of_batch(batch: BatchResult) -> tuple[str, ...]:
 
 def describe_impact(log: DrillLog, score: Score, drill: Drill) -> str:
     """Describe the customer impact: the violations, and the share that the trainee could have prevented."""
-    impact = score.harm
-    ack_target_s = drill.par_detect_s * log.pars
-    affected = [batch for batch in log.batches if batch.struck]
+    impact = score.impact
+    ack_target_s = drill.par_detect_s * log.target_multiplier
+    affected = [batch for batch in log.batches if batch.affected]
     if affected and all(batch.invalid for batch in affected):
         return "no affected batch could be scored"
-    if not impact.share and not score.parts["harm"]:
-        return f"{format_violations(impact.count)}; the drill ended too early to score the impact"
-    if not impact.share:
-        why = f", not counted: their batches started before the {ack_target_s:.0f} s ack target" if impact.count else ""
-        return f"{format_violations(impact.count)}{why}"
+    if not impact.preventable_share and not score.parts[IMPACT_PART]:
+        return f"{format_violations(impact.violations)}; the drill ended too early to score the impact"
+    if not impact.preventable_share:
+        why = (
+            f", not counted: their batches started before the {ack_target_s:.0f} s ack target"
+            if impact.violations
+            else ""
+        )
+        return f"{format_violations(impact.violations)}{why}"
     counted = preventable_batches(log, drill)
     where = (
         f"batches that started after the {ack_target_s:.0f} s ack target"
         if log.alerts
         else "all affected batches (no alert fired)"
     )
-    what = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
-    return f"{format_violations(impact.count)}; {impact.share:.0%} {what} in {where}"
+    measure = "of the unmitigated impact" if any(batch.violations for batch in counted) else "of requests not served"
+    return f"{format_violations(impact.violations)}; {impact.preventable_share:.0%} {measure} in {where}"
 
 
 def last_note(log: DrillLog) -> str:
     """Return the trainee's last note, or ""."""
-    return next((record.deed.what for record in reversed(log.deeds) if record.deed.verb == "note"), "")
+    return next((record.deed.what for record in reversed(log.deeds) if record.deed.verb == Verb.NOTE), "")
 
 
 def render_postmortem(drill: SavedDrill, spec: IncidentSpec) -> str:
@@ -217,15 +234,15 @@ def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     log = drill.log
     score = drill.score
     # The same batches that the score counts.
-    affected = [batch for batch in log.batches if batch.struck and batch.violations and not batch.invalid]
+    affected = [batch for batch in log.batches if batch.affected and batch.violations and not batch.invalid]
     date = time.strftime("%Y-%m-%d", time.localtime(drill.at_s))
     yield f"# Post-mortem: {escape_markdown(spec.scenario.title)}"
     yield f"\nDrill on {date} (level {log.plan.level}, seed {log.plan.seed}).\n"
     yield f"## Summary\n\n{escape_markdown(last_note(log)) or 'TODO: summarize the incident in two sentences.'}\n"
     yield "## Impact\n"
     where = f"{len(affected)} batch{'' if len(affected) == 1 else 'es'}"
-    remediation = " Customer remediation is outstanding." if score.harm.count else ""
-    yield f"- {format_violations(score.harm.count)} in {where}.{remediation}"
+    remediation = " Customer remediation is outstanding." if score.impact.violations else ""
+    yield f"- {format_violations(score.impact.violations)} in {where}.{remediation}"
     first_alert = log.alerts[0] if log.alerts else None
     yield (
         f"- Detected by {escape_markdown(f'{first_alert.name}: {first_alert.says}')}.\n"
@@ -237,13 +254,13 @@ def _postmortem(drill: SavedDrill, spec: IncidentSpec) -> Iterator[str]:
     cause = f"{log.plan.right[:1].upper()}{log.plan.right[1:]}. {describe_key_signal(spec)}"
     yield f"\n## Root cause\n\n{escape_markdown(cause)}\n"
     if score.diagnosis and not score.right:
-        reason = why_not(spec, score.diagnosis_id)
+        reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
         aside = f" ({escape_markdown(reason)})" if reason else ""
         yield f"Incorrect diagnosis submitted: {escape_markdown(score.diagnosis)}.{aside}\n"
     yield "## Response score\n"
     yield from (f"- {part} points" for part in format_points(score).split(" · "))
     yield "\n## Action items\n"
-    yield from (f"- [x] {change}" for change in settings_changed(log, spec))
+    yield from (f"- [x] {change}" for change in describe_changed_settings(log, spec))
     yield from (f"- [ ] {escape_markdown(action)}" for action in spec.drill.right_actions)
     yield "- [ ] TODO: remediate affected customers\n- [ ] TODO: check other services for the same configuration"
     yield f"\n## Lessons learned\n\n{escape_markdown(' '.join(spec.drill.lesson.split()))}"

@@ -2,7 +2,7 @@
 
 `IncidentDriver` implements it with one incident run per batch, and `LabDriver` with one long-lived Raft cluster.
 
-Invariant: a driver pages the trainee because of what it measures during a batch, never because the plan says so.
+Invariant: a driver pages the trainee only when an alert rule fires on measured values, never on a schedule.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from scenarios.drill.plan import Batch
 from scenarios.drill.scoring import BatchResult
 
 # Receives the result of an injected fault once it is known.
-Answer = Callable[[str], None]
+ResultCallback = Callable[[str], None]
 
 
 class Driver(Protocol):
@@ -29,7 +29,7 @@ class Driver(Protocol):
 
     @property
     def needs_comparison(self) -> bool:
-        """Whether `unmitigated_violations` has to run an extra batch."""
+        """Whether `unmitigated_violations` has to run a comparison batch: an extra batch without any mitigation."""
 
     def start(self) -> AbstractAsyncContextManager[None]:
         """Return a context that keeps the service available for the whole drill."""
@@ -52,7 +52,7 @@ class Driver(Protocol):
     def restart(self, name: str) -> str:
         """Restart a process, killing it first if it is up, and describe the effect. Raise `UsageError` if absent."""
 
-    def inject(self, line: str, on_result: Answer) -> str:
+    def inject(self, line: str, on_result: ResultCallback) -> str:
         """Inject an instructor's fault command and describe when it will run.
 
         The result goes to `on_result`. A successful injection is recorded as a remark, which the trainee sees only in

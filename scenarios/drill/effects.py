@@ -1,4 +1,7 @@
-"""The measured effect of each mitigation of an incident, and its minimal fix, from `faultline matrix SLUG --save`.
+"""Stores the measured effect of each mitigation of an incident, and the incident's minimal fix.
+
+`faultline matrix SLUG --save` takes the measurements. The debrief shows them, and `plan` uses them to find settings
+that a release can change without affecting the incident.
 
 Invariants:
 - Only measured effects are reported; nothing is inferred from the incident spec.
@@ -18,7 +21,7 @@ from cluster.text.input_files import read_json
 from cluster.text.input_limits import STATE_BYTES_MAX
 from scenarios.card.model import IncidentSpec
 from scenarios.catalog import incident_file
-from scenarios.drill.impact import Impact
+from scenarios.drill.rating import Rating
 from scenarios.drill.scoring import SERVED_MIN
 from scenarios.lines import write_atomically
 from scenarios.records import Records
@@ -26,9 +29,9 @@ from scenarios.records.outcome import Outcome
 from scenarios.verdict.metrics import evaluate_metric
 
 FORMAT = 1
-SHIPPED = "effects.json"
-CHANGED = 0.2  # the relative change that counts as better or worse
-SAME = 0.03  # served shares that differ by no more than this count as equal
+SHIPPED_FILE = "effects.json"
+SIGNIFICANT_CHANGE = 0.2  # the relative change that counts as better or worse
+SERVED_TOLERANCE = 0.03  # served shares that differ by no more than this count as equal
 
 Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
 Warn = Callable[[str], None]
@@ -55,12 +58,12 @@ class Effects(msgspec.Struct, frozen=True):
     """The measurements of one incident.
 
     Attributes:
-        untouched: The broken variant.
-        alone: The broken variant with one setting changed at a time.
-        cure: The minimal fix; empty if none was found.
-        here: Whether it was measured on this machine.
-        harmless: Settings that have no effect alone and do not interfere with the fix.
-        again: The violation counts of repeated runs of the broken variant. A count within their range is noise.
+        unmitigated: The broken variant.
+        single_settings: The broken variant with one setting changed at a time.
+        minimal_fix: The minimal fix; empty if none was found.
+        measured_locally: Whether the measurements were taken on this machine.
+        harmless: Settings that have no effect on their own and do not interfere with the fix.
+        repeat_violations: The violations in repeated runs of the broken variant. A count in their range is noise.
     """
 
     format: int
@@ -80,7 +83,7 @@ class Effects(msgspec.Struct, frozen=True):
         alone = (
             measurement
             for measurement in self.alone
-            if self.classify(measurement) is Impact.NONE and self._matches_unmitigated(measurement)
+            if self.classify(measurement) is Rating.NONE and self._matches_unmitigated(measurement)
         )
         return tuple(
             measurement.settings[0]
@@ -94,7 +97,7 @@ class Effects(msgspec.Struct, frozen=True):
         return (
             measurement.verdict == before.verdict
             and lowest <= measurement.violations <= highest
-            and abs(measurement.served - before.served) <= SAME
+            and abs(measurement.served - before.served) <= SERVED_TOLERANCE
         )
 
     @property
@@ -103,23 +106,26 @@ class Effects(msgspec.Struct, frozen=True):
         counts = (self.untouched.violations, *self.again)
         return min(counts), max(counts)
 
-    def classify(self, measurement: Measurement) -> Impact:
+    def classify(self, measurement: Measurement) -> Rating:
         """Classify the effect of a single setting."""
         if measurement.is_fix:
-            return Impact.FIXES
+            return Rating.FIXES
         if {*measurement.settings} & {*self.cure}:
-            return Impact.PART_OF_FIX
+            return Rating.PART_OF_FIX
         lowest, highest = self._noise_range
         if (
-            measurement.violations >= (1 + CHANGED) * max(1, highest)
-            or measurement.served <= (1 - CHANGED) * self.untouched.served
+            measurement.violations >= (1 + SIGNIFICANT_CHANGE) * max(1, highest)
+            or measurement.served <= (1 - SIGNIFICANT_CHANGE) * self.untouched.served
         ):
-            return Impact.WORSENS
-        return Impact.MITIGATES if measurement.violations <= (1 - CHANGED) * max(1, lowest) else Impact.NONE
+            return Rating.WORSENS
+        return Rating.MITIGATES if measurement.violations <= (1 - SIGNIFICANT_CHANGE) * max(1, lowest) else Rating.NONE
 
     def describe_served(self, measurement: Measurement) -> str:
         """Describe a change in the served share, such as "71% served, 41% unmitigated"; "" if it is irrelevant."""
-        if self.classify(measurement) is Impact.NONE or abs(measurement.served - self.untouched.served) <= SAME:
+        if (
+            self.classify(measurement) is Rating.NONE
+            or abs(measurement.served - self.untouched.served) <= SERVED_TOLERANCE
+        ):
             return ""
         return f"{measurement.served:.0%} served, {self.untouched.served:.0%} unmitigated"
 
@@ -165,6 +171,7 @@ def find_minimal_fix(settings: Settings, is_fix: Callable[[Settings], bool]) -> 
 
 
 def save(folder: Path, effects: Effects) -> Path:
+    """Write the measurements to `SLUG.json` in `folder` and return the path."""
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = folder / f"{effects.slug}.json"
     write_atomically(path, msgspec.json.format(msgspec.json.encode(effects), indent=1) + b"\n")
@@ -173,7 +180,7 @@ def save(folder: Path, effects: Effects) -> Path:
 
 def load_effects(folder: Path | None, slug: str, warn: Warn | None = None) -> Effects | None:
     """Return the local measurements, or else the shipped ones. An unusable file is skipped with a warning."""
-    return _or_warning(lambda: read(folder, slug), warn) or _or_warning(lambda: load_shipped(slug), warn)
+    return _load_or_warn(lambda: read(folder, slug), warn) or _load_or_warn(lambda: load_shipped(slug), warn)
 
 
 def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
@@ -184,7 +191,7 @@ def load_minimal_fix(slug: str, warn: Warn | None = None) -> Settings:
 
 def load_shipped(slug: str) -> Effects | None:
     """Read the effects shipped with the incident, if any. Raise `UsageError` for an unusable file."""
-    found = _read(incident_file(slug, SHIPPED))
+    found = _read(incident_file(slug, SHIPPED_FILE))
     return msgspec.structs.replace(found, here=False) if found is not None else None
 
 
@@ -193,7 +200,8 @@ def read(folder: Path | None, slug: str) -> Effects | None:
     return _read(folder / f"{slug}.json") if folder is not None else None
 
 
-def _or_warning(load: Callable[[], Effects | None], warn: Warn | None) -> Effects | None:
+def _load_or_warn(load: Callable[[], Effects | None], warn: Warn | None) -> Effects | None:
+    """Return `load()`, or pass its `UsageError` to `warn` and return None."""
     try:
         return load()
     except UsageError as error:

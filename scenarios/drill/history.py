@@ -27,12 +27,12 @@ from scenarios.drill.scoring import MAX_POINTS, DrillLog, Score, score_drill
 from scenarios.lines import write_atomically
 
 FORMAT = 1
-KEPT_MAX = 1_000
+SAVED_DRILLS_MAX = 1_000
 # The checkpoint of a running drill. The name omits the incident, because the trainee may look in the directory.
-OPEN_NAME = "{stamp}-open-{pid}.json"
-_OPEN = re.compile(r"-open-(\d{1,9})\.json\Z")
+CHECKPOINT_NAME = "{stamp}-open-{pid}.json"
+_CHECKPOINT_SUFFIX = re.compile(r"-open-(\d{1,9})\.json\Z")
 # Days until an incident is due again, by the number of consecutive successes. After a failure it is due the next day.
-WAIT_DAYS = (1, 3, 7, 21, 60)
+REVIEW_INTERVAL_DAYS = (1, 3, 7, 21, 60)
 DUE_MAX = 3  # a longer list of due incidents discourages practice
 DAY_S = 86_400
 RESUMABLE_S = 600.0  # how long an interrupted drill can be resumed
@@ -44,7 +44,7 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it ended, as Unix time.
-        blind: The trainee was not told which incident it was.
+        blind: Whether the incident's name was hidden from the trainee until the debrief.
         ended: False if it was interrupted; the log then holds the batches completed until then.
     """
 
@@ -56,9 +56,9 @@ class SavedDrill(msgspec.Struct, frozen=True):
     ended: bool = True
 
     @property
-    def counts(self) -> bool:
+    def has_final_score(self) -> bool:
         """Whether the drill reflects the trainee's performance: it was finished and has a valid score."""
-        return self.ended and not self.score.unscored
+        return self.ended and not self.score.unscored_reason
 
     @property
     def succeeded(self) -> bool:
@@ -67,21 +67,21 @@ class SavedDrill(msgspec.Struct, frozen=True):
 
 
 class ResumeState(msgspec.Struct, frozen=True):
-    """The state needed to resume a drill, besides its log. `quiet` holds the baseline of each alert's measure."""
+    """The state needed to resume a drill, besides its log: the time scale and the baseline of each alert's metric."""
 
     scale: float
-    quiet: dict[str, float]
+    alert_baselines: dict[str, float] = msgspec.field(name="quiet")
 
 
 class Checkpoint(SavedDrill, frozen=True):
-    """The checkpoint of a running drill. `rest` is None if the drill cannot be resumed."""
+    """The checkpoint of a running drill. `resume_state` is None if the drill cannot be resumed."""
 
-    rest: ResumeState | None = None
+    resume_state: ResumeState | None = msgspec.field(default=None, name="rest")
 
     @property
     def resumable_until_s(self) -> float:
         """The Unix time until which the drill can be resumed; 0 if it cannot."""
-        return self.at_s + RESUMABLE_S if self.rest is not None else 0.0
+        return self.at_s + RESUMABLE_S if self.resume_state is not None else 0.0
 
 
 class ClaimedCheckpoint(msgspec.Struct, frozen=True):
@@ -89,7 +89,7 @@ class ClaimedCheckpoint(msgspec.Struct, frozen=True):
 
     file: Path
     log: DrillLog
-    rest: ResumeState
+    resume_state: ResumeState
     blind: bool
 
 
@@ -98,10 +98,10 @@ class _Version(msgspec.Struct, frozen=True):
 
 
 def save(folder: Path, drill: SavedDrill) -> Path:
-    """Save a drill, delete the oldest beyond `KEPT_MAX`, and return the path. Raise `EnvironmentFailed` on error."""
+    """Save a drill, prune the history to `SAVED_DRILLS_MAX`, and return the path. May raise `EnvironmentFailed`."""
     path = folder / f"{time.strftime('%Y%m%d-%H%M%S', time.localtime(drill.at_s))}-{drill.log.plan.slug}.json"
     write(path, drill)
-    for old in sorted(folder.glob("*-*-*.json"))[:-KEPT_MAX]:
+    for old in sorted(folder.glob("*-*-*.json"))[:-SAVED_DRILLS_MAX]:
         old.unlink(missing_ok=True)
     return path
 
@@ -133,8 +133,8 @@ def read(path: Path) -> SavedDrill:
         drill = decode_json(text, SavedDrill)
     except DocumentError as error:
         raise UsageError(f"{error.location(str(path))}: not a saved drill: {error.reason}") from None
-    if error_text := _invalid_field(drill):
-        raise UsageError(f"{path}: not a saved drill: {error_text}")
+    if problem := _invalid_field(drill):
+        raise UsageError(f"{path}: not a saved drill: {problem}")
     return drill
 
 
@@ -144,8 +144,8 @@ def _invalid_field(drill: SavedDrill) -> str:
         return f"at_s is {drill.at_s:g}: expected seconds since 1970"
     if drill.log.plan.level not in LEVELS:
         return f"log.plan.level is {drill.log.plan.level}: expected one of {', '.join(map(str, LEVELS))}"
-    if drill.log.pars <= 0:
-        return f"log.pars is {drill.log.pars:g}: expected more than 0"
+    if drill.log.target_multiplier <= 0:
+        return f"log.pars is {drill.log.target_multiplier:g}: expected more than 0"
     return next((f"score.parts has no {part!r}" for part in MAX_POINTS if part not in drill.score.parts), "")
 
 
@@ -181,28 +181,30 @@ def find_expired(folder: Path | None, seed: int | None) -> Checkpoint | None:
     found = [
         drill
         for path in paths
-        if _OPEN.search(path.name) and not _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None
+        if _CHECKPOINT_SUFFIX.search(path.name)
+        and not _is_in_progress(path)
+        and (drill := _read_checkpoint(path)) is not None
     ]
     expired = [
         drill
         for drill in found
-        if drill.rest is not None and drill.resumable_until_s <= time.time() < drill.at_s + DAY_S
+        if drill.resume_state is not None and drill.resumable_until_s <= time.time() < drill.at_s + DAY_S
     ]
     return max(
         (drill for drill in expired if seed in (None, drill.log.plan.seed)), key=lambda drill: drill.at_s, default=None
     )
 
 
-def drill_state(folder: Path | None, seed: int) -> Literal["goes on", "rests", "over"]:
-    """Return whether the drill with `seed` is running ("goes on"), resumable ("rests") or neither ("over")."""
+def drill_state(folder: Path | None, seed: int) -> Literal["running", "resumable", "ended"]:
+    """Return the state of the drill with `seed`, according to the checkpoints in `folder`."""
     for path in folder.glob("*.json") if folder is not None else ():
         if _is_in_progress(path) and (drill := _read_checkpoint(path)) is not None and drill.log.plan.seed == seed:
-            return "goes on"
-    return "rests" if any(drill.log.plan.seed == seed for _, drill in list_resumable(folder)) else "over"
+            return "running"
+    return "resumable" if any(drill.log.plan.seed == seed for _, drill in list_resumable(folder)) else "ended"
 
 
 def _read_resumable(path: Path) -> Checkpoint | None:
-    drill = _read_checkpoint(path) if _OPEN.search(path.name) is not None else None
+    drill = _read_checkpoint(path) if _CHECKPOINT_SUFFIX.search(path.name) is not None else None
     return drill if drill is not None and time.time() < drill.resumable_until_s else None
 
 
@@ -216,7 +218,7 @@ def _read_checkpoint(path: Path) -> Checkpoint | None:
 
 def _is_in_progress(path: Path) -> bool:
     """Return whether `path` is the checkpoint of a drill whose process is alive."""
-    found = _OPEN.search(path.name)
+    found = _CHECKPOINT_SUFFIX.search(path.name)
     return found is not None and is_running(int(found[1]))
 
 
@@ -225,14 +227,14 @@ def due_s(drills: Sequence[SavedDrill]) -> float:
     successes = 0
     for drill in drills:
         successes = successes + 1 if drill.succeeded and not drill.score.hints else 0
-    return drills[-1].at_s + WAIT_DAYS[min(max(successes - 1, 0), len(WAIT_DAYS) - 1)] * DAY_S
+    return drills[-1].at_s + REVIEW_INTERVAL_DAYS[min(max(successes - 1, 0), len(REVIEW_INTERVAL_DAYS) - 1)] * DAY_S
 
 
 def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
     """Return the due time of each practised incident, by slug."""
     by_slug: dict[str, list[SavedDrill]] = {}
     for drill in drills:
-        if drill.counts:
+        if drill.has_final_score:
             by_slug.setdefault(drill.log.plan.slug, []).append(drill)
     return {slug: due_s(past_drills) for slug, past_drills in by_slug.items()}
 
@@ -240,7 +242,7 @@ def all_due_s(drills: Sequence[SavedDrill]) -> dict[str, float]:
 def due_now(specs: Iterable[IncidentSpec], drills: Sequence[SavedDrill], now_s: float) -> list[SavedDrill]:
     """Return the last drill of up to `DUE_MAX` due incidents: the most overdue first, and one per family."""
     families = {spec.slug: spec.scenario.family for spec in specs}
-    last = {drill.log.plan.slug: drill for drill in drills if drill.counts}
+    last = {drill.log.plan.slug: drill for drill in drills if drill.has_final_score}
     found: dict[str, SavedDrill] = {}
     for slug, at_s in sorted(all_due_s(drills).items(), key=lambda item: item[1]):
         if at_s <= now_s:
@@ -256,7 +258,7 @@ def next_due_incident(
     Due and unpractised incidents come first. Among them, prefer a different family from the last drill, and then the
     most overdue.
     """
-    drills = [drill for drill in drills if drill.counts]
+    drills = [drill for drill in drills if drill.has_final_score]
     by_slug = {spec.slug: [drill for drill in drills if drill.log.plan.slug == spec.slug] for spec in specs}
     families = {spec.slug: spec.scenario.family for spec in specs}
     last_family = families.get(drills[-1].log.plan.slug, "") if drills else ""

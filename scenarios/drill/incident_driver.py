@@ -1,7 +1,7 @@
 """The driver for incident drills: each batch is one run of the incident, checked by its oracle.
 
 Invariants:
-- A live (`hot`) setting changes immediately; any other setting changes with the next batch.
+- A live setting changes immediately; any other setting changes with the next batch.
 - A run that ends without a verdict (`LostRun`) invalidates its batch but does not end the drill.
 """
 
@@ -18,14 +18,15 @@ from msgspec.structs import replace
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec, resolve_settings
 from scenarios.card.view import KINDS
+from scenarios.drill.actions import Verb
 from scenarios.drill.alerting import AlertMonitor
-from scenarios.drill.driver import Answer
+from scenarios.drill.driver import ResultCallback
 from scenarios.drill.effects import served_share
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.observer import RunObserver, observe_run
-from scenarios.drill.plan import Batch, Plan
+from scenarios.drill.plan import Batch, Plan, baseline_uses_fixed_variant
 from scenarios.drill.scoring import BatchResult
 from scenarios.records.outcome import Outcome
 from scenarios.watch.client import LostRun, RunSession
@@ -36,10 +37,10 @@ from scenarios.watch.request import RunOptions, RunRequest
 def baseline_omissions(spec: IncidentSpec) -> tuple[str, ...]:
     """Return the parts of the incident that a baseline batch runs without.
 
-    Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant
-    (`drill.before` is "cured") and differs only in its settings.
+    Nothing is omitted if the settings alone cause the incident. The baseline then runs the fixed variant and differs
+    only in its settings.
     """
-    return ("faults",) if spec.fault or spec.drill.before != "cured" else ()
+    return ("faults",) if spec.fault or not baseline_uses_fixed_variant(spec) else ()
 
 
 class IncidentDriver:
@@ -67,10 +68,10 @@ class IncidentDriver:
         self._observer = RunObserver(spec)
         self._run_dir = ""  # of the latest run
         self._now_ns = 0  # the latest clock reading that a run reported
-        self._workload_running = False
+        self._is_workload_running = False
         self._awaiting_restart = set[str]()
-        self._queued_injections: list[tuple[str, Answer]] = []
-        self._pending_injections: dict[int, tuple[str, Answer]] = {}  # by request id
+        self._queued_injections: list[tuple[str, ResultCallback]] = []
+        self._pending_injections: dict[int, tuple[str, ResultCallback]] = {}  # by request id
 
     def start(self) -> AbstractAsyncContextManager[None]:
         """Start nothing: each batch starts its own processes."""
@@ -85,16 +86,16 @@ class IncidentDriver:
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
         """Restore the alert baselines and the trainee's setting changes from a checkpoint."""
-        self._monitor.baselines = dict(checkpoint.rest.quiet)
+        self._monitor.baselines = dict(checkpoint.resume_state.alert_baselines)
         self._overrides = dict(
-            record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == "set"
+            record.deed.what.split("=", 1) for record in checkpoint.log.deeds if record.deed.verb == Verb.MITIGATE
         )
 
     def observe(self, *, live: bool = False) -> BatchObservation:
         return self._observer.snapshot(self._now_ns if live else 0)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
-        return replace(observe_run(Path(batch.run_dir), self._spec), opened_s=batch.began_s)
+        return replace(observe_run(Path(batch.run_dir), self._spec), setup_s=batch.began_s)
 
     # ---- settings
 
@@ -104,7 +105,7 @@ class IncidentDriver:
 
     def _planned_settings(self, batch: Batch) -> dict[str, str]:
         """Return a batch's settings without the trainee's changes. Baseline batches may use the fixed variant."""
-        fixed = self._spec.drill.before == "cured" and not batch.struck
+        fixed = baseline_uses_fixed_variant(self._spec) and not batch.affected
         released = dict(
             release.setting.split("=", 1) for release in self._plan.releases if release.batch <= batch.number
         )
@@ -121,12 +122,12 @@ class IncidentDriver:
         except LostRun:
             began_s = round(journal.batch_offset_s, 3)
             return BatchResult(
-                batch.number, batch.struck, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
+                batch.number, batch.affected, began_s, journal.now_s(), "ERROR", 0, settings, self._run_dir
             )
-        share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.struck else 1.0
+        share = await asyncio.to_thread(served_share, self._spec, outcome) if batch.affected else 1.0
         return BatchResult(
             batch.number,
-            batch.struck,
+            batch.affected,
             round(journal.batch_offset_s, 3),
             journal.now_s(),
             outcome.verdict,
@@ -143,13 +144,13 @@ class IncidentDriver:
             record.partition(".jsonl")[0] for evidence in outcome.violations.evidence for record in evidence.records
         }
         files |= {*self._spec.drill.shown_by}
-        if self._spec.window is not None:  # the window names the process whose fault causes the violations
+        if self._spec.window is not None:  # names the process whose fault causes the violations
             files |= {f"{folder}/{self._spec.window.process}" for folder in KINDS}
         return tuple(sorted(files))
 
     @property
     def _first_affected(self) -> Batch:
-        return next(batch for batch in self._plan.batches if batch.struck)
+        return next(batch for batch in self._plan.batches if batch.affected)
 
     @property
     def needs_comparison(self) -> bool:
@@ -162,9 +163,9 @@ class IncidentDriver:
             return False
         first = affected[0]
         changed_early = any(
-            record.deed.verb == "set" and record.at_s < first.ended_s for record in self._journal.actions
+            record.deed.verb == Verb.MITIGATE and record.at_s < first.ended_s for record in self._journal.actions
         )
-        return changed_early or first.toggles != self._planned_settings(self._first_affected)
+        return changed_early or first.settings != self._planned_settings(self._first_affected)
 
     async def unmitigated_violations(self) -> int:
         """Return the violations of the first affected batch, rerunning it unmitigated if `needs_comparison`."""
@@ -182,7 +183,7 @@ class IncidentDriver:
 
     def _run_options(self, batch: Batch, settings: Mapping[str, str]) -> RunOptions:
         assignments = tuple(f"{name}={value}" for name, value in settings.items())
-        omitted = () if batch.struck else baseline_omissions(self._spec)
+        omitted = () if batch.affected else baseline_omissions(self._spec)
         return RunOptions("broken", assignments, batch.seed, self._scale, self._backends, omitted)
 
     async def _run(self, options: RunOptions, *, monitored: bool = True) -> Outcome:
@@ -194,7 +195,7 @@ class IncidentDriver:
         session = self._session = await RunSession.open(RunRequest(self._spec.slug, options, str(self._runs)))
         self._run_dir = str(session.run_dir)
         outcome: Outcome | None = None
-        baseline = self._journal.current is not None and not self._journal.current.struck
+        baseline = self._journal.current is not None and not self._journal.current.affected
         try:
             async for events in session.updates():
                 for event in events:
@@ -237,7 +238,7 @@ class IncidentDriver:
             self._monitor.add_records(records)
 
     def _enter_phase(self, phase: str, at_ns: int) -> None:
-        self._workload_running = phase == "running"
+        self._is_workload_running = phase == "running"
         if phase == "running":
             while self._queued_injections:
                 self.inject(*self._queued_injections.pop(0))
@@ -288,12 +289,12 @@ class IncidentDriver:
             self._session.submit(f"restart {name}")
         return "this batch only"
 
-    def inject(self, line: str, on_result: Answer) -> str:
+    def inject(self, line: str, on_result: ResultCallback) -> str:
         """Submit an instructor's fault command, or queue it until a workload runs, and describe which happened.
 
         The run's response is passed to `on_result` later.
         """
-        if self._session is None or not self._workload_running:
+        if self._session is None or not self._is_workload_running:
             self._queued_injections.append((line, on_result))
             return f"queued for the next batch: {line}"
         self._pending_injections[self._session.submit(line)] = line, on_result

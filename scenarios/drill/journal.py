@@ -52,7 +52,7 @@ class Journal:
     @property
     def affected(self) -> list[BatchResult]:
         """The completed batches that the incident affected and that have a valid result."""
-        return [batch for batch in self.batches if batch.struck and not batch.invalid]
+        return [batch for batch in self.batches if batch.affected and not batch.invalid]
 
     @property
     def recovered(self) -> bool:
@@ -68,6 +68,7 @@ class Journal:
         return f"{last}; next batch running" if self.running else last
 
     def announce(self, text: str) -> None:
+        """Send a line of text to every listener."""
         for listener in self.listeners:
             listener(text)
 
@@ -75,7 +76,7 @@ class Journal:
         """Record a completed batch. The log lines of older batches are dropped; the driver can reload them."""
         self.observations = [
             *(replace(older, lines=()) for older in self.observations),
-            replace(observation, opened_s=result.began_s),
+            replace(observation, setup_s=result.began_s),
         ]
         self.batches.append(result)
         self.running = False
@@ -108,4 +109,4 @@ class Journal:
             self.current = plan.batches[self.batches[-1].number - 1]
         if self.alerts:
             self.paged.set()
-        self._began_s = time.monotonic() - log.lasted_s
+        self._began_s = time.monotonic() - log.duration_s

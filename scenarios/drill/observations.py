@@ -1,4 +1,4 @@
-"""Value types for what the trainee can observe: log lines, processes, event counts and changes.
+"""Value types for what the trainee can observe of a batch (one run of the service's workload), and the change log.
 
 Invariant: they hold only what an operator of the service could see. Injected faults, failpoints and the spec's
 descriptions of them never appear.
@@ -18,13 +18,13 @@ class ObservedLine(msgspec.Struct, frozen=True):
 
     Attributes:
         file: The log file without its suffix, such as "history/w1".
-        steady: The line is periodic noise, and is shown only when the trainee filters by process or text.
+        is_periodic: The line is periodic noise, and is shown only when the trainee filters by process or text.
     """
 
     at_ns: int
     file: str
     text: str
-    steady: bool = False
+    is_periodic: bool = False
 
     @property
     def process(self) -> str:
@@ -36,14 +36,14 @@ class ObservedProcess(msgspec.Struct, frozen=True):
 
     Attributes:
         starts: How many times it was started.
-        silence_s: The longest gap in its log; None if it writes no log.
+        longest_gap_s: The longest gap in its log; None if it writes no log.
     """
 
     name: str
     up: bool
     pid: int
     starts: int
-    silence_s: float | None
+    longest_gap_s: float | None
 
 
 class Change(msgspec.Struct, frozen=True):
@@ -51,22 +51,23 @@ class Change(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it was made, in seconds since the drill started.
-        since_s: When it took effect, if that was later.
+        delayed_until_s: When it took effect, if that was later; otherwise 0.
     """
 
     at_s: float
     author: Literal["trainee", "release"]
     text: str
-    since_s: float = 0.0
+    delayed_until_s: float = 0.0
 
     @property
-    def who(self) -> str:
+    def author_label(self) -> str:
         """Name the author for display."""
         return "you" if self.author == "trainee" else "release"
 
     @property
-    def in_force_s(self) -> float:
-        return max(self.at_s, self.since_s)
+    def effective_s(self) -> float:
+        """When the change took effect."""
+        return max(self.at_s, self.delayed_until_s)
 
 
 class BatchObservation(msgspec.Struct, frozen=True):
@@ -76,8 +77,8 @@ class BatchObservation(msgspec.Struct, frozen=True):
         began_ns: When the workload started; 0 if it has not.
         counts: Occurrences per event, keyed like "payd charged".
         files: The log files that have records.
-        opened_ns: When the batch was set up, on the clock of its records.
-        opened_s: The same moment, in seconds since the drill started.
+        setup_ns: When the batch was set up, on the clock of its records.
+        setup_s: The same moment, in seconds since the drill started.
     """
 
     began_ns: int = 0
@@ -86,23 +87,23 @@ class BatchObservation(msgspec.Struct, frozen=True):
     processes: tuple[ObservedProcess, ...] = ()
     counts: dict[str, int] = {}
     files: tuple[str, ...] = ()
-    opened_ns: int = 0
-    opened_s: float = 0.0
+    setup_ns: int = 0
+    setup_s: float = 0.0
 
     def at_s(self, line: ObservedLine) -> float:
         """Convert a line's timestamp to seconds since the drill started."""
-        return self.opened_s + (line.at_ns - self.opened_ns) / NS
+        return self.setup_s + (line.at_ns - self.setup_ns) / NS
 
-    def matching(self, wanted: str = "", process: str = "") -> tuple[ObservedLine, ...]:
-        """Return the lines whose text or process name contains `wanted`, ignoring case, optionally of one process.
+    def matching(self, phrase: str = "", process: str = "") -> tuple[ObservedLine, ...]:
+        """Return the lines whose text or process name contains `phrase`, ignoring case, optionally of one process.
 
         Without any filter, `steady` lines are left out.
         """
-        wanted = wanted.strip("/\"'“” ").lower()
-        if not wanted and not process:
-            return tuple(line for line in self.lines if not line.steady)
+        phrase = phrase.strip("/\"'“” ").lower()
+        if not phrase and not process:
+            return tuple(line for line in self.lines if not line.is_periodic)
         return tuple(
             line
             for line in self.lines
-            if process in ("", line.process) and (not wanted or wanted in f"{line.process} {line.text}".lower())
+            if process in ("", line.process) and (not phrase or phrase in f"{line.process} {line.text}".lower())
         )

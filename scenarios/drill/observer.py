@@ -22,7 +22,7 @@ from scenarios.watch.tail import Tail
 
 _BOOKKEEPING_FIELDS = frozenset({"time", "process", "prev_sha", "seq", "row", "index", "request", *KINDS.values()})
 # Supervisor event -> whether the process is up afterwards. A paused process is up; it is only silent.
-_UP = {"started": True, "continued": True, "stopped": True, "exited": False}
+_IS_UP_AFTER = {"started": True, "continued": True, "stopped": True, "exited": False}
 # Display names of stored record kinds. Any other kind is shown with spaces in place of its dots.
 _EVENT_NAMES = {
     "invoke": "request sent",
@@ -48,8 +48,8 @@ _EVENT_NAMES = {
 _PERIODIC_EVENTS = frozenset({"raft.state"})
 # Events that a process logs when a fault is injected: a new link fault plan, or a clock skew.
 _INJECTION_EVENTS = frozenset({"raft.plan", "clock.skewed"})
-VALUE_MAX = 240  # characters per field
-_SUMS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
+VALUE_CHARS_MAX = 240  # characters per field
+_PIPELINE_COUNTERS = ("served", "refused", "dropped")  # counters in the response to a pipeline of requests
 
 
 class RunObserver:
@@ -58,13 +58,14 @@ class RunObserver:
     def __init__(self, spec: IncidentSpec) -> None:
         self._visible_processes = frozenset(visible_processes(spec))
         self._failpoints = frozenset(fault.on.removeprefix("failpoint:").partition("@")[0] for fault in spec.fault)
-        self._opened_ns = self._began_ns = self._ended_ns = 0
+        self._setup_ns = self._began_ns = self._ended_ns = 0
         self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
         self._process_events: list[dict[str, Any]] = []
         self._times_written: dict[str, list[int]] = {}
 
     def add_records(self, records: RecordLines) -> None:
+        """Add new lines of one of the run's record files."""
         folder, _, name = records.file.removesuffix(".jsonl").partition("/")
         if records.file == "phases.jsonl":
             for line in filter(None, records.lines):
@@ -77,7 +78,7 @@ class RunObserver:
                     self._add_record(record)
 
     def _add_phase(self, phase: str, at_ns: int) -> None:
-        self._opened_ns = self._opened_ns or at_ns
+        self._setup_ns = self._setup_ns or at_ns
         if phase == "running":
             self._began_ns = self._began_ns or at_ns
         elif phase == "ending":
@@ -85,12 +86,12 @@ class RunObserver:
 
     def _add_record(self, record: SourceRecord) -> None:
         verb = _EVENT_NAMES.get(record.kind, record.kind.replace(".", " ")).removeprefix(f"{record.process} ")
-        steady = record.kind in _PERIODIC_EVENTS
+        is_periodic = record.kind in _PERIODIC_EVENTS
         text = f"{verb} {_format_fields(record.line)}".strip()
-        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, steady))
-        if not steady:
+        self._lines.append(ObservedLine(record.at_ns, f"{record.folder}/{record.process}", text, is_periodic))
+        if not is_periodic:
             self._counts[f"{record.process} {verb}"] += 1
-        for name in _SUMS:
+        for name in _PIPELINE_COUNTERS:
             if isinstance(count := field(record.line, name), int) and record.kind == "ok":
                 self._counts[f"{record.process} {name}"] += count
         self._times_written.setdefault(record.process, []).append(record.at_ns)
@@ -102,17 +103,17 @@ class RunObserver:
         written = {line.file for line in self._lines}
         files = tuple(sorted(written, key=lambda file: (list(KINDS).index(file.partition("/")[0]), file)))
         processes = tuple(self._processes(until_ns))
-        opened_ns = self._opened_ns or next((line.at_ns for line in self._lines), 0)
+        setup_ns = self._setup_ns or next((line.at_ns for line in self._lines), 0)
         counts = dict(sorted(self._counts.items()))
-        return BatchObservation(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, opened_ns)
+        return BatchObservation(self._began_ns, self._ended_ns, tuple(self._lines), processes, counts, files, setup_ns)
 
     def _processes(self, until_ns: int) -> Iterator[ObservedProcess]:
         starts = Counter(line["process"] for line in self._process_events if line["event"] == "started")
         states: dict[str, tuple[bool, int]] = {}
         for line in self._process_events:
-            if line["event"] in _UP and (not until_ns or line["mono_ns"] <= until_ns):
+            if line["event"] in _IS_UP_AFTER and (not until_ns or line["mono_ns"] <= until_ns):
                 _, last_pid = states.get(line["process"], (False, 0))
-                states[line["process"]] = _UP[line["event"]], line.get("pid") or last_pid
+                states[line["process"]] = _IS_UP_AFTER[line["event"]], line.get("pid") or last_pid
         for name, (up, pid) in states.items():
             times = [self._began_ns, *sorted(self._times_written.get(name, ())), until_ns]
             longest_ns = max((after - before for before, after in pairwise(times)), default=0)
@@ -145,4 +146,4 @@ def _format_fields(line: dict[str, Any]) -> str:
 
 def _truncate(value: str) -> str:
     """Truncate a value with an ellipsis. The limit is generous because texts often differ only near their end."""
-    return value if len(value) <= VALUE_MAX else f"{value[: VALUE_MAX - 1]}…"
+    return value if len(value) <= VALUE_CHARS_MAX else f"{value[: VALUE_CHARS_MAX - 1]}…"

@@ -1,4 +1,4 @@
-"""Plans a drill: its batches, its releases and the candidate root causes.
+"""Plans a drill: its batches, its releases (setting changes that the trainee did not make) and its candidate causes.
 
 Invariants:
 - The same incident spec, seed and level give the same plan.
@@ -23,49 +23,55 @@ from scenarios.card.model import IncidentSpec, resolve_settings
 
 
 class Choice(msgspec.Struct, frozen=True):
-    """A candidate root cause. `id` is that of its `Diagnosis`, prefixed with `SLUG/` if from another incident."""
+    """A candidate root cause.
+
+    Attributes:
+        id: The id of its `Diagnosis`, prefixed with `SLUG/` if it belongs to another incident.
+        formerly: Its wordings in earlier versions of faultline, which drill scripts may still use.
+    """
 
     id: str
     text: str
     formerly: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, diagnosis: Diagnosis, prefix: str = "") -> Choice:
+    def from_diagnosis(cls, diagnosis: Diagnosis, prefix: str = "") -> Choice:
         return cls(prefix + diagnosis.id, diagnosis.text, diagnosis.formerly)
 
 
 FALSE_ALARM_TEXT = "False alarm from an oversensitive alert threshold"
 # Released drill scripts match the former wording, so it must not be reworded along with the text.
 FALSE_ALARM = Choice(FALSE_ALARM_ID, FALSE_ALARM_TEXT, formerly=("no customer is harmed: the alarm is too tight",))
+_FIXED_BASELINE = "cured"  # the value of `drill.before` in an incident spec
 
 
 class Level(msgspec.Struct, frozen=True):
     """The parameters of a difficulty level.
 
     Attributes:
-        beat_s: The interval between batch starts.
-        batches: The default maximum number of batches.
-        answers: The number of candidate root causes.
-        pars: The multiplier for the spec's target times.
-        releases: The maximum number of releases (setting changes) that are unrelated to the incident.
+        batch_interval_s: The interval between batch starts.
+        max_batches: The default maximum number of batches.
+        choice_count: The number of candidate root causes.
+        target_multiplier: The multiplier for the spec's target times.
+        max_releases: The maximum number of releases (setting changes) that are unrelated to the incident.
     """
 
-    beat_s: float
-    batches: int
-    answers: int
-    pars: float
-    releases: int
+    batch_interval_s: float
+    max_batches: int
+    choice_count: int
+    target_multiplier: float
+    max_releases: int
 
 
 LEVELS = {1: Level(30.0, 16, 5, 1.5, 0), 2: Level(20.0, 24, 8, 1.0, 1), 3: Level(15.0, 30, 8, 0.75, 2)}
 
 
 class Batch(msgspec.Struct, frozen=True):
-    """A planned batch. `struck` is true if the incident affects it, and false for a baseline batch."""
+    """A planned batch. `affected` is true if the incident affects it, and false for a baseline batch."""
 
     number: int  # from 1
     seed: int
-    struck: bool
+    affected: bool = msgspec.field(name="struck")
 
 
 class Release(msgspec.Struct, frozen=True):
@@ -79,24 +85,31 @@ class Plan(msgspec.Struct, frozen=True):
     """The plan of one drill.
 
     Attributes:
-        choices: The candidate root causes, in display order; `answers` holds their texts.
-        right_id: The id of the true root cause; `right` is its text.
+        choice_texts: The texts of `choices`.
+        root_cause: The text of the true root cause.
+        choices: The candidate root causes, in display order.
+        root_cause_id: The id of the true root cause.
     """
 
     slug: str
     seed: int
     level: int
     batches: tuple[Batch, ...]
-    answers: tuple[str, ...]
+    choice_texts: tuple[str, ...] = msgspec.field(name="answers")
     right: str
     releases: tuple[Release, ...] = ()
     choices: tuple[Choice, ...] = ()
-    right_id: str = ""
+    root_cause_id: str = msgspec.field(default="", name="right_id")
 
     def __post_init__(self) -> None:
-        if not self.choices:  # saved before answers had ids: the stored text serves as the id
-            force_setattr(self, "choices", tuple(Choice(text, text) for text in self.answers))
-            force_setattr(self, "right_id", self.right)
+        if not self.choices:  # saved before root causes had ids: the stored text serves as the id
+            force_setattr(self, "choices", tuple(Choice(text, text) for text in self.choice_texts))
+            force_setattr(self, "root_cause_id", self.right)
+
+
+def baseline_uses_fixed_variant(spec: IncidentSpec) -> bool:
+    """Return whether baseline batches run the fixed variant, so that a setting change triggers the incident."""
+    return spec.drill.before == _FIXED_BASELINE
 
 
 def plan_incident_drill(
@@ -109,31 +122,31 @@ def plan_incident_drill(
 ) -> Plan:
     """Plan a drill of the incident `spec`.
 
-    The root causes of `others` serve as additional wrong answers. `batches` limits the number of batches; 0 uses the
+    The root causes of `others` serve as additional wrong choices. `batches` limits the number of batches; 0 uses the
     level's default. `harmless` lists the settings that releases may change.
     """
     rng = random.Random(f"{seed}/{spec.slug}/{level}")
     baseline_batches = rng.randint(2, 4)
-    rules = LEVELS[level]
-    count = max(batches or rules.batches, baseline_batches + 1)
+    difficulty = LEVELS[level]
+    count = max(batches or difficulty.max_batches, baseline_batches + 1)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     similar = sorted((other for other in others if other.slug != spec.slug), key=lambda other: _distance(spec, other))
-    right = Choice.of(spec.drill.root_cause)
-    wrong = [Choice.of(diagnosis) for diagnosis in spec.drill.diagnosis if not diagnosis.right]
-    wrong += [Choice.of(other.drill.root_cause, f"{other.slug}/") for other in similar]
-    choices = [right, *wrong[: rules.answers - 2], FALSE_ALARM]
+    correct = Choice.from_diagnosis(spec.drill.root_cause)
+    wrong = [Choice.from_diagnosis(diagnosis) for diagnosis in spec.drill.diagnosis if not diagnosis.right]
+    wrong += [Choice.from_diagnosis(other.drill.root_cause, f"{other.slug}/") for other in similar]
+    choices = [correct, *wrong[: difficulty.choice_count - 2], FALSE_ALARM]
     rng.shuffle(choices)
-    releases = tuple(_releases(spec, harmless, baseline_batches, rules.releases, rng))
+    releases = tuple(_releases(spec, harmless, baseline_batches, difficulty.max_releases, rng))
     return Plan(
         spec.slug,
         seed,
         level,
         batch_list,
         tuple(choice.text for choice in choices),
-        right.text,
+        correct.text,
         releases,
         tuple(choices),
-        right.id,
+        correct.id,
     )
 
 
@@ -145,7 +158,7 @@ def _releases(
     A release is a harmless setting change that appears in the change log. If a setting change triggers the incident,
     all releases coincide with that change.
     """
-    first = baseline_batches + 1 if spec.drill.before == "cured" else 2
+    first = baseline_batches + 1 if baseline_uses_fixed_variant(spec) else 2
     chosen: dict[str, str] = {}
     for setting in rng.sample(sorted(harmless), len(harmless)):
         name = setting.partition("=")[0]

@@ -1,4 +1,4 @@
-"""The read-only commands of the text console (`ps`, `log`, `find`, `settings` and so on), with plain-text output."""
+"""The read-only commands of a drill's text prompt (`ps`, `log`, `find`, `settings` and so on), and its help text."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.actions import stored_verb
+from scenarios.drill.actions import Verb, resolve_alias
 from scenarios.drill.observations import BatchObservation, Change, ObservedProcess
 from scenarios.drill.plan import Plan
 from scenarios.drill.scoring import HINT_COST
@@ -32,14 +32,14 @@ Respond:
   hint                    show the next hint (costs {HINT_COST} points)
   resolve                 resolve the incident after two clean batches
   quit                    leave without a score"""
-# Without an argument, these actions list their choices.
-_LISTINGS = {"set": "settings", "diagnose": "answers"}
+# Without an argument, each of these actions runs the query that lists its choices.
+_LISTINGS: dict[str, str] = {Verb.MITIGATE: "settings", Verb.DIAGNOSE: "causes"}
 
 
 def split_command(text: str) -> tuple[str, str]:
     """Split an interactive line into its verb, with aliases resolved, and its argument."""
     word, _, rest = text.strip().partition(" ")
-    verb = stored_verb(word)
+    verb = resolve_alias(word)
     return (verb, rest.strip()) if rest else (_LISTINGS.get(verb, verb), "")
 
 
@@ -63,9 +63,11 @@ def run_query(
                 if not setting.staged
             ]
         case "changes":
-            return [f"  {change.at_s:6.0f} s  {change.who}  {change.text}" for change in changes] or ["  no changes"]
-        case "answers":
-            return [f"  {letter}  {answer}" for letter, answer in zip("ABCDEFGH", plan.answers, strict=False)]
+            return [f"  {change.at_s:6.0f} s  {change.author_label}  {change.text}" for change in changes] or [
+                "  no changes"
+            ]
+        case "causes":
+            return [f"  {letter}  {text}" for letter, text in zip("ABCDEFGH", plan.choice_texts, strict=False)]
         case "pin" if rest:
             return None
         case "ps" | "log" | "find" | "pin" if batch is None:
@@ -102,6 +104,6 @@ def _format_matches(batch: BatchObservation, pattern: str, process: str = "") ->
 
 def _format_processes(processes: tuple[ObservedProcess, ...]) -> Iterator[str]:
     for process in processes:
-        silence = "no log" if process.silence_s is None else f"longest log gap {process.silence_s:.1f} s"
+        gap = "no log" if process.longest_gap_s is None else f"longest log gap {process.longest_gap_s:.1f} s"
         restarts = f", started {process.starts} times" if process.starts > 1 else ""
-        yield f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {silence}{restarts}"
+        yield f"  {process.name:<10} {'up' if process.up else 'down':<5} pid {process.pid:<8} {gap}{restarts}"

@@ -15,24 +15,30 @@ import msgspec
 from msgspec.structs import force_setattr
 
 from scenarios.card.model import Drill
-from scenarios.drill.actions import DrillAction, command_name
+from scenarios.drill.actions import DrillAction, Verb, command_name
 from scenarios.drill.plan import Plan
 from scenarios.records.outcome import AlertFired
 
-CLEAN_IN_A_ROW = 2  # consecutive clean batches that count as recovery
+RECOVERY_BATCHES = 2  # consecutive clean batches that count as recovery
 INVALID_SHARE_MAX = 1 / 3
 IMPACT_MAX = 2.0  # the cap on one batch's violations, relative to an unmitigated batch
 SERVED_MIN = 0.9  # the share of the fixed variant's work that a clean batch must complete
-# Maximum points per part.
-MAX_POINTS = {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
-# Display names of the parts; the keys are stored in saved drills.
+# The parts of the score. Saved drills use these values as the keys of `Score.parts`.
+IMPACT_PART = "harm"
+RECOVERY_PART = "recovered"
+DIAGNOSIS_PART = "diagnosis"
+EVIDENCE_PART = "evidence"
+ACK_PART = "taken"
+MAX_POINTS = {IMPACT_PART: 45, RECOVERY_PART: 25, DIAGNOSIS_PART: 15, EVIDENCE_PART: 10, ACK_PART: 5}
 PART_NAMES = {
-    "harm": "impact",
-    "recovered": "recovery",
-    "diagnosis": "diagnosis",
-    "evidence": "evidence",
-    "taken": "ack",
+    IMPACT_PART: "impact",
+    RECOVERY_PART: "recovery",
+    DIAGNOSIS_PART: "diagnosis",
+    EVIDENCE_PART: "evidence",
+    ACK_PART: "ack",
 }
+# Full recovery points allow this multiple of the spec's recovery target.
+RECOVERY_TARGET_FACTOR = 4
 # Points deducted per requested hint. An instructor's hints are free.
 HINT_COST = 4
 
@@ -41,24 +47,24 @@ class BatchResult(msgspec.Struct, frozen=True):
     """The result of a completed batch. Times are seconds since the drill started.
 
     Attributes:
-        struck: The incident affected the batch; false for a baseline batch.
-        toggles: The settings that the batch ran with.
-        shown_by: Prefixes of the log files that show the root cause.
+        affected: The incident affected the batch; false for a baseline batch.
+        settings: The settings that the batch ran with.
+        evidence_files: Prefixes of the log files that show the root cause.
         served: The completed work relative to the fixed variant, from 0 to 1.
-        busy: The host was overloaded, so the result is invalid whatever the verdict.
+        host_overloaded: The host was overloaded, so the result is invalid whatever the verdict.
     """
 
     number: int
-    struck: bool
+    affected: bool = msgspec.field(name="struck")
     began_s: float
     ended_s: float
     verdict: str
     violations: int
-    toggles: dict[str, str]
+    settings: dict[str, str] = msgspec.field(name="toggles")
     run_dir: str
-    shown_by: tuple[str, ...] = ()
+    evidence_files: tuple[str, ...] = msgspec.field(default=(), name="shown_by")
     served: float = 1.0
-    busy: bool = False
+    host_overloaded: bool = msgspec.field(default=False, name="busy")
 
     @property
     def clean(self) -> bool:
@@ -78,7 +84,7 @@ class BatchResult(msgspec.Struct, frozen=True):
     @property
     def invalid(self) -> bool:
         """Whether the result is invalid: an overloaded host, an ERROR, or a baseline batch that was not clean."""
-        return self.busy or self.verdict == "ERROR" or (not self.struck and not self.clean)
+        return self.host_overloaded or self.verdict == "ERROR" or (not self.affected and not self.clean)
 
 
 def format_violations(count: int) -> str:
@@ -88,7 +94,7 @@ def format_violations(count: int) -> str:
 
 def describe_batch(batch: BatchResult) -> str:
     """Describe the result of a batch in a few words."""
-    if batch.busy:
+    if batch.host_overloaded:
         return "not scored (host overloaded)"
     if batch.invalid:
         return "not scored (no valid result)"
@@ -102,19 +108,19 @@ class ActionRecord(msgspec.Struct, frozen=True):
 
     Attributes:
         at_s: When it was performed, in seconds since the drill started.
-        deed: The action.
-        effect: Its result, as shown to the trainee.
-        since_s: When it took effect, if that was later.
+        result: Its outcome, as shown to the trainee.
+        delayed_until_s: When it took effect, if that was later; otherwise 0.
     """
 
     at_s: float
     deed: DrillAction
     effect: str = ""
-    since_s: float = 0.0
+    delayed_until_s: float = msgspec.field(default=0.0, name="since_s")
 
     @property
-    def in_force_s(self) -> float:
-        return max(self.at_s, self.since_s)
+    def effective_s(self) -> float:
+        """When the action took effect."""
+        return max(self.at_s, self.delayed_until_s)
 
     @property
     def description(self) -> str:
@@ -136,20 +142,22 @@ class DrillLog(msgspec.Struct, frozen=True):
     """Everything that a drill is scored on.
 
     Attributes:
-        deeds: The trainee's actions.
-        untouched: The violation count of an affected batch with no mitigation applied.
+        actions: The trainee's actions.
+        alerts: The alerts that fired. Their times count from the start of the drill.
+        unmitigated_violations: The violation count of an affected batch with no mitigation applied.
+        target_multiplier: The multiplier for the spec's target times: the level's multiplier times the time scale.
     """
 
     plan: Plan
     batches: tuple[BatchResult, ...]
     deeds: tuple[ActionRecord, ...]
-    alerts: tuple[AlertFired, ...]  # `at_s` counts from the start of the drill
-    untouched: int
-    pars: float = 1.0  # the multiplier for target times: the level's, times the time scale
+    alerts: tuple[AlertFired, ...]
+    unmitigated_violations: int = msgspec.field(name="untouched")
+    target_multiplier: float = msgspec.field(default=1.0, name="pars")
     remarks: tuple[Remark, ...] = ()
 
     @property
-    def lasted_s(self) -> float:
+    def duration_s(self) -> float:
         """The time of the last recorded event."""
         event_times = (
             *(record.at_s for record in self.deeds),
@@ -159,7 +167,7 @@ class DrillLog(msgspec.Struct, frozen=True):
         return max([0.0, *(batch.ended_s for batch in self.batches), *event_times])
 
     @property
-    def injected(self) -> bool:
+    def has_injected_fault(self) -> bool:
         """Whether an instructor injected a fault, which makes the score incomparable with others."""
         return any(remark.kind == "inject" for remark in self.remarks)
 
@@ -168,105 +176,107 @@ class ResponseTimes(msgspec.Struct, frozen=True):
     """Response times in seconds; None if the event never happened.
 
     Attributes:
-        page: From the start of the drill to the first page.
-        take: From the page to the acknowledgement.
-        diagnose: From the acknowledgement, or else the page, to the correct diagnosis.
-        recover: From the page to recovery.
+        page_s: From the start of the drill to the first page.
+        acknowledge_s: From the page to the acknowledgement.
+        diagnose_s: From the acknowledgement, or else the page, to the correct diagnosis.
+        recover_s: From the page to recovery.
     """
 
-    page: float | None = None
-    take: float | None = None
-    diagnose: float | None = None
-    recover: float | None = None
+    page_s: float | None = msgspec.field(default=None, name="page")
+    acknowledge_s: float | None = msgspec.field(default=None, name="take")
+    diagnose_s: float | None = msgspec.field(default=None, name="diagnose")
+    recover_s: float | None = msgspec.field(default=None, name="recover")
 
 
 class CustomerImpact(msgspec.Struct, frozen=True):
     """The customer impact of a drill.
 
     Attributes:
-        count: The total number of violations.
-        untouched: The violations of one unmitigated batch.
-        share: The mean impact of the preventable batches, relative to an unmitigated one.
+        violations: The total number of violations.
+        unmitigated_violations: The violations of one unmitigated batch.
+        preventable_share: The mean impact of the batches in `preventable_batches`, relative to an unmitigated batch.
     """
 
-    count: int
-    untouched: int
-    share: float
+    violations: int = msgspec.field(name="count")
+    unmitigated_violations: int = msgspec.field(name="untouched")
+    preventable_share: float = msgspec.field(name="share")
 
 
 class Score(msgspec.Struct, frozen=True):
     """The graded result of a drill.
 
     Attributes:
-        harm: The customer impact.
-        right: Whether the last diagnosis was correct.
-        unscored: Why the score is not valid; empty if it is.
+        parts: The points for each key of `MAX_POINTS`.
+        diagnosis: The text of the root cause that the trainee chose last; empty if there is none.
+        unscored_reason: Why the score is not valid; empty if it is.
         hints: The number of requested hints; each deducts `HINT_COST` from the total.
     """
 
     total: int
     parts: dict[str, float]
     times: ResponseTimes
-    harm: CustomerImpact
+    impact: CustomerImpact = msgspec.field(name="harm")
     diagnosis: str
     right: bool
     recovered: bool
-    unscored: str = ""
+    unscored_reason: str = msgspec.field(default="", name="unscored")
     hints: int = 0
     diagnosis_id: str = ""
 
     def __post_init__(self) -> None:
-        if not self.diagnosis_id:  # saved before answers had ids: the stored text serves as the id
+        if not self.diagnosis_id:  # saved before root causes had ids: the stored text serves as the id
             force_setattr(self, "diagnosis_id", self.diagnosis)
 
 
 def last_diagnosis(actions: Sequence[ActionRecord]) -> ActionRecord | None:
     """Return the diagnosis that counts: the last one given."""
-    return next((record for record in reversed(actions) if record.deed.verb == "diagnose"), None)
+    return next((record for record in reversed(actions) if record.deed.verb == Verb.DIAGNOSE), None)
 
 
 def score_drill(log: DrillLog, drill: Drill) -> Score:
     """Grade a drill against the target times of its incident spec."""
     valid = [batch for batch in log.batches if not batch.invalid]
-    affected = [batch for batch in valid if batch.struck]
+    affected = [batch for batch in valid if batch.affected]
     page_s = log.alerts[0].at_s if log.alerts else None
     since_s = recovered_since(affected)
     diagnosis = last_diagnosis(log.deeds)
-    correct = diagnosis is not None and diagnosis.deed.answer_id == log.plan.right_id
+    correct = diagnosis is not None and diagnosis.deed.root_cause_id == log.plan.root_cause_id
     times = _times(log, page_s, _recovered_at(log, affected), diagnosis.at_s if diagnosis and correct else None)
     preventable = preventable_batches(log, drill)
     impact = _customer_impact(log, affected, preventable)
-    evidence_files = tuple({file for batch in affected for file in batch.shown_by})
+    evidence_files = tuple({file for batch in affected for file in batch.evidence_files})
     shares = {
         # No points if the drill ended unrecovered before any batch was preventable.
-        "harm": 1 - min(1.0, impact.share) if preventable or since_s is not None else 0.0,
-        "recovered": _score_for_time(times.recover, 4 * drill.par_recover_s * log.pars),
-        "diagnosis": float(correct),
-        "evidence": float(
-            any(record.deed.verb == "pin" and record.deed.what.startswith(evidence_files) for record in log.deeds)
+        IMPACT_PART: 1 - min(1.0, impact.preventable_share) if preventable or since_s is not None else 0.0,
+        RECOVERY_PART: _score_for_time(
+            times.recover_s, RECOVERY_TARGET_FACTOR * drill.par_recover_s * log.target_multiplier
         ),
-        "taken": _score_for_time(times.take, drill.par_detect_s * log.pars),
+        DIAGNOSIS_PART: float(correct),
+        EVIDENCE_PART: float(
+            any(record.deed.verb == Verb.PIN and record.deed.what.startswith(evidence_files) for record in log.deeds)
+        ),
+        ACK_PART: _score_for_time(times.acknowledge_s, drill.par_detect_s * log.target_multiplier),
     }
     parts = {name: MAX_POINTS[name] * share for name, share in shares.items()}
-    hints = sum(record.deed.verb == "hint" for record in log.deeds)
+    hints = sum(record.deed.verb == Verb.HINT for record in log.deeds)
     return Score(
         total=max(0, round(sum(parts.values())) - HINT_COST * hints),
         parts={name: round(part, 1) for name, part in parts.items()},
         times=times,
-        harm=impact,
+        impact=impact,
         diagnosis=diagnosis.deed.what if diagnosis else "",
         right=correct,
         recovered=since_s is not None,
-        unscored=_unscored_reason(log, affected),
+        unscored_reason=_unscored_reason(log, affected),
         hints=hints,
-        diagnosis_id=diagnosis.deed.answer_id if diagnosis else "",
+        diagnosis_id=diagnosis.deed.root_cause_id if diagnosis else "",
     )
 
 
 def recovered_since(affected: Sequence[BatchResult]) -> float | None:
     """Return when the final streak of clean batches started, or None if it is too short to rule out luck."""
     clean = _final_clean_streak(affected)
-    return clean[0].began_s if len(clean) >= CLEAN_IN_A_ROW else None
+    return clean[0].began_s if len(clean) >= RECOVERY_BATCHES else None
 
 
 def _final_clean_streak(affected: Sequence[BatchResult]) -> list[BatchResult]:
@@ -283,7 +293,7 @@ def _recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | Non
         return None
     first = _final_clean_streak(affected)[0]
     return max(
-        (record.at_s for record in log.deeds if record.deed.verb == "set" and record.at_s <= first.ended_s),
+        (record.at_s for record in log.deeds if record.deed.verb == Verb.MITIGATE and record.at_s <= first.ended_s),
         default=first.began_s,
     )
 
@@ -291,12 +301,12 @@ def _recovered_at(log: DrillLog, affected: Sequence[BatchResult]) -> float | Non
 def _times(log: DrillLog, page_s: float | None, recovered_s: float | None, diagnosed_s: float | None) -> ResponseTimes:
     if page_s is None:
         return ResponseTimes()
-    acked_s = next((record.at_s for record in log.deeds if record.deed.verb == "take"), None)
+    acked_s = next((record.at_s for record in log.deeds if record.deed.verb == Verb.ACKNOWLEDGE), None)
     return ResponseTimes(
-        page=round(page_s, 1),
-        take=_seconds_since(acked_s, page_s),
-        diagnose=_seconds_since(diagnosed_s, page_s if acked_s is None else acked_s),
-        recover=_seconds_since(recovered_s, page_s),
+        page_s=round(page_s, 1),
+        acknowledge_s=_seconds_since(acked_s, page_s),
+        diagnose_s=_seconds_since(diagnosed_s, page_s if acked_s is None else acked_s),
+        recover_s=_seconds_since(recovered_s, page_s),
     )
 
 
@@ -306,17 +316,20 @@ def _seconds_since(at_s: float | None, since_s: float) -> float | None:
 
 def preventable_batches(log: DrillLog, drill: Drill) -> list[BatchResult]:
     """Return the affected batches that started after the ack target time, or all of them if no alert fired."""
-    from_s = log.alerts[0].at_s + drill.par_detect_s * log.pars if log.alerts else 0.0
-    return [batch for batch in log.batches if batch.struck and not batch.invalid and batch.began_s >= from_s]
+    from_s = log.alerts[0].at_s + drill.par_detect_s * log.target_multiplier if log.alerts else 0.0
+    return [batch for batch in log.batches if batch.affected and not batch.invalid and batch.began_s >= from_s]
 
 
 def _customer_impact(
     log: DrillLog, affected: Sequence[BatchResult], preventable: Sequence[BatchResult]
 ) -> CustomerImpact:
     """Average the impact of the preventable batches: relative violations or unserved share, whichever is larger."""
-    shares = [max(min(IMPACT_MAX, batch.violations / max(1, log.untouched)), batch.unserved) for batch in preventable]
+    shares = [
+        max(min(IMPACT_MAX, batch.violations / max(1, log.unmitigated_violations)), batch.unserved)
+        for batch in preventable
+    ]
     count = sum(batch.violations for batch in affected)
-    return CustomerImpact(count, log.untouched, round(sum(shares) / len(shares), 3) if shares else 0.0)
+    return CustomerImpact(count, log.unmitigated_violations, round(sum(shares) / len(shares), 3) if shares else 0.0)
 
 
 def _score_for_time(elapsed_s: float | None, target_s: float) -> float:
@@ -329,7 +342,7 @@ def _score_for_time(elapsed_s: float | None, target_s: float) -> float:
 def _unscored_reason(log: DrillLog, affected: Sequence[BatchResult]) -> str:
     """Return why the drill has no valid score, or "" if it has one."""
     invalid_count = sum(batch.invalid for batch in log.batches)
-    all_affected_invalid = not affected and any(batch.struck for batch in log.batches)
+    all_affected_invalid = not affected and any(batch.affected for batch in log.batches)
     if all_affected_invalid or invalid_count > len(log.batches) * INVALID_SHARE_MAX:
         return f"the host was overloaded ({invalid_count} of {len(log.batches)} batches had no valid result)"
     return "" if affected else "the drill ended before the incident started"

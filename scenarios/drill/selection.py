@@ -1,4 +1,4 @@
-"""Selects the incident for a blind drill, in which the trainee is not told which incident it is.
+"""Selects the incident for a blind drill, in which the incident's name is hidden until the debrief.
 
 Invariant: without a drill history, the seed alone determines the incident. One number therefore gives a whole class
 the same drill without revealing its name.
@@ -14,7 +14,7 @@ from cluster.core.errors import UsageError
 from scenarios.card.model import IncidentSpec
 from scenarios.drill.history import SavedDrill, next_due_incident
 
-SEEDS = 2**32
+SEED_COUNT = 2**32
 
 
 def pick_incident(
@@ -26,7 +26,7 @@ def pick_incident(
 
 def seed_for(slug: str, specs: Sequence[IncidentSpec], first: int) -> int:
     """Return the first seed, counting from `first`, that picks the incident `slug` from `specs`."""
-    return next(seed % SEEDS for seed in count(first) if pick_incident(specs, seed % SEEDS).slug == slug)
+    return next(seed % SEED_COUNT for seed in count(first) if pick_incident(specs, seed % SEED_COUNT).slug == slug)
 
 
 def filter_by_family(specs: Sequence[IncidentSpec], query: str) -> list[IncidentSpec]:

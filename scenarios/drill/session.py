@@ -15,9 +15,8 @@ from msgspec.structs import replace
 
 from scenarios.drill.actions import DrillAction
 from scenarios.drill.changes import list_changes
-from scenarios.drill.console import COMPARISON, Console
-from scenarios.drill.driver import Answer as Answer
-from scenarios.drill.driver import Driver
+from scenarios.drill.console import COMPARISON_NOTICE, Console
+from scenarios.drill.driver import Driver, ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal, Listener
 from scenarios.drill.observations import BatchObservation, Change
@@ -32,10 +31,10 @@ class DrillSession:
     """Runs the planned batches and the scripted actions until the incident is resolved or the plan ends.
 
     Attributes:
-        interactive: A trainee is present, so only `resolve` ends the drill early. Otherwise it also ends once the
-            service has recovered and the script has finished.
+        interactive: Whether a trainee is present, so that only `resolve` ends the drill early. Otherwise the drill also
+            ends once the service has recovered and the script has finished.
         required_scale: Returns the time scale that the host needs at its current load. May block briefly.
-        measuring: The trainee has finished, and the unmitigated comparison batch has started.
+        is_comparing: Whether the comparison batch has started. That extra batch runs last, without mitigations.
     """
 
     def __init__(
@@ -53,11 +52,11 @@ class DrillSession:
         self._journal = journal
         self._driver = driver
         self._console = console
-        self._released = asyncio.Event()  # cleared while an instructor holds the next batch
-        self._released.set()
+        self._may_start_batch = asyncio.Event()  # cleared while an instructor holds the next batch
+        self._may_start_batch.set()
         self.interactive = False
         self.required_scale: Callable[[], float] = lambda: 1.0
-        self.measuring = False
+        self.is_comparing = False
 
     # ---- running the drill
 
@@ -71,8 +70,8 @@ class DrillSession:
                 finally:
                     script_task.cancel()
             if self._driver.needs_comparison:
-                self.measuring = True
-                self._journal.announce(f"drill finished; {COMPARISON}")
+                self.is_comparing = True
+                self._journal.announce(f"drill finished; {COMPARISON_NOTICE}")
             return self.log(await self._driver.unmitigated_violations())
 
     def resume(self, checkpoint: ClaimedCheckpoint) -> None:
@@ -97,7 +96,7 @@ class DrillSession:
             tuple(journal.actions),
             tuple(journal.alerts),
             unmitigated,
-            LEVELS[self._plan.level].pars * self._scale,
+            LEVELS[self._plan.level].target_multiplier * self._scale,
             tuple(journal.remarks),
         )
 
@@ -111,14 +110,14 @@ class DrillSession:
                 self._console.perform_scripted(action)
 
     async def _run_batches(self, script_task: asyncio.Task[None]) -> None:
-        interval_s = LEVELS[self._plan.level].beat_s * self._scale
+        interval_s = LEVELS[self._plan.level].batch_interval_s * self._scale
         completed = self.batches[-1].number if self.batches else 0
         for batch in self._plan.batches[completed:]:
             began_s = time.monotonic()
             for action in self._script:
                 if action.batch == batch.number:
                     self._console.perform_scripted(action)
-            await self._released.wait()
+            await self._may_start_batch.wait()
             if self._is_finished(script_task):
                 return
             await self._run_batch(batch)
@@ -145,7 +144,7 @@ class DrillSession:
                 return
 
     async def _run_sampling_load(self, batch: Batch) -> BatchResult:
-        """Run a batch, and mark it `busy` if the host was overloaded in more than half of the load samples."""
+        """Run a batch, and mark it invalid if the host was overloaded in more than half of the load samples."""
         samples: list[float] = []
 
         async def sample() -> None:
@@ -160,7 +159,7 @@ class DrillSession:
             finally:
                 sampler.cancel()
         overloaded = sum(scale > max(1.0, self._scale) for scale in samples)
-        return replace(result, busy=2 * overloaded > len(samples))
+        return replace(result, host_overloaded=2 * overloaded > len(samples))
 
     # ---- commands of the trainee and the instructor
 
@@ -172,16 +171,16 @@ class DrillSession:
         """Record an instructor's remark. The trainee sees a hint at once, and a note only in the debrief."""
         self._journal.add_remark(kind, text)
 
-    def inject(self, line: str, on_result: Answer) -> str:
+    def inject(self, line: str, on_result: ResultCallback) -> str:
         """Inject an instructor's fault command and describe when it will run. The result goes to `on_result`."""
         return self._driver.inject(line, on_result)
 
     def set_hold(self, hold: bool) -> None:
         """Hold the next batch (True) or release it (False)."""
         if hold:
-            self._released.clear()
+            self._may_start_batch.clear()
         else:
-            self._released.set()
+            self._may_start_batch.set()
 
     # ---- state for display
 
@@ -226,7 +225,7 @@ class DrillSession:
         """What the trainee can see of the running batch so far; None between batches."""
         if not self._journal.running:
             return None
-        return replace(self._driver.observe(live=True), opened_s=self._journal.batch_offset_s)
+        return replace(self._driver.observe(live=True), setup_s=self._journal.batch_offset_s)
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
         """Return what the trainee can see of a completed batch, with all its log lines. May block on file reads."""
@@ -262,9 +261,9 @@ class DrillSession:
         return list_changes(journal.batches, journal.actions, running)
 
     @property
-    def held(self) -> bool:
+    def is_held(self) -> bool:
         """Whether an instructor is holding the next batch."""
-        return not self._released.is_set()
+        return not self._may_start_batch.is_set()
 
     @property
     def resolve_requested(self) -> bool:

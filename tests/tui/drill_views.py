@@ -22,11 +22,11 @@ from scenarios.watch.messages import RecordLines
 from tests.scenarios.drill.test_scoring import CURE, log
 from tests.tui.golden.recorded_runs import load_recorded_runs
 from tui.modes.drill.debrief import build_debrief
-from tui.modes.drill.view import Batch, DrillView, Page, ServiceSetting
+from tui.modes.drill.view import Batch, BatchState, DrillView, Page, ServiceSetting
 
 CARD = load("stale-lock-holder").card
 PLAN = plan_incident_drill(CARD, load_specs(), 7, 2)
-BEAT_S = 20.0
+BATCH_INTERVAL_S = 20.0
 
 
 @cache
@@ -41,39 +41,45 @@ def seen(side: str) -> BatchObservation:
 
 def batches(states: str) -> tuple[Batch, ...]:
     """Build one batch per glyph: `✓` clean, `✖` ten violations, `▸` running and affected, `?` strained."""
-    made = {
-        "✓": ("clean", 0, "canonical"),
-        "✖": ("harmed", 10, "broken"),
-        "▸": ("work", 0, "broken"),
-        "?": ("strained", 0, "canonical"),
+    by_glyph = {
+        "✓": (BatchState.CLEAN, 0, "canonical"),
+        "✖": (BatchState.IMPACTED, 10, "broken"),
+        "▸": (BatchState.RUNNING, 0, "broken"),
+        "?": (BatchState.UNSCORED, 0, "canonical"),
     }
-    began_s = {k: (k - 1) * BEAT_S for k in range(1, len(states) + 1)}
+    began_s = {k: (k - 1) * BATCH_INTERVAL_S for k in range(1, len(states) + 1)}
     return tuple(
-        Batch(k, made[sign][0], made[sign][1], began_s[k], replace(seen(made[sign][2]), opened_s=began_s[k]))
-        for k, sign in enumerate(states, 1)
+        Batch(
+            k, by_glyph[glyph][0], by_glyph[glyph][1], began_s[k], replace(seen(by_glyph[glyph][2]), setup_s=began_s[k])
+        )
+        for k, glyph in enumerate(states, 1)
     )
 
 
-LEVERS = tuple(
+SETTINGS = tuple(
     ServiceSetting(one.name, one.help, one.broken, one.values, one.hot) for one in CARD.toggle if not one.staged
 )
 PAGED = Page(44.0, "DuplicateCharges", "duplicate charges: 10", 3)
-STARTING = DrillView(task=CARD.seed.task, batches_max=24, hint_costs=4, levers=LEVERS, answers=PLAN.answers)
-QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_s=7.0)
+STARTING = DrillView(
+    objective=CARD.seed.task, batches_max=24, hint_cost=4, settings=SETTINGS, root_causes=PLAN.choice_texts
+)
+QUIET = replace(STARTING, batches=batches("✓✓"), now_s=33.0, next_batch_in_s=7.0)
 PAGING = replace(STARTING, batches=batches("✓✓▸"), now_s=46.0, pages=(PAGED,))
-TAKEN = replace(STARTING, batches=batches("✓✓✖"), now_s=52.0, next_s=8.0, pages=(PAGED,), taken_s=50.0)
-ACTED = replace(
-    TAKEN,
+ACKNOWLEDGED = replace(
+    STARTING, batches=batches("✓✓✖"), now_s=52.0, next_batch_in_s=8.0, pages=(PAGED,), acknowledged_s=50.0
+)
+MITIGATED = replace(
+    ACKNOWLEDGED,
     batches=batches("✓✓✖✖▸"),
     now_s=86.0,
-    diagnosed=PLAN.answers.index(PLAN.right),
+    diagnosis_index=PLAN.choice_texts.index(PLAN.right),
     pinned=("history/w1",),
-    words="w1 paused while holding the lock",
+    summary="w1 paused while holding the lock",
     changes=(Change(71.0, "trainee", "fencing=on (applied immediately)"),),
 )
-RECOVERED = replace(ACTED, batches=batches("✓✓✖✖✓✓"), now_s=124.0, next_s=16.0, recovered=True)
-MEASURING = replace(RECOVERED, declared=True, measuring=True)
-LOST = replace(ACTED, lost="the run ended without a verdict")
+RECOVERED = replace(MITIGATED, batches=batches("✓✓✖✖✓✓"), now_s=124.0, next_batch_in_s=16.0, recovered=True)
+COMPARING = replace(RECOVERED, resolve_requested=True, is_comparing=True)
+LOST = replace(MITIGATED, failure="the run ended without a verdict")
 
 
 _ALONE = {"fencing=on": 0, "ttl_ms=2000": 10, "watchdog=on": 10, "check_before_write=on": 10}
@@ -83,31 +89,31 @@ EFFECTS = Effects(1, CARD.slug, 7, Measurement((), "FAIL", 10, 1.0), _MEASURED, 
 
 @cache
 def debriefed() -> DrillView:
-    played = log("..✖✖✓✓", *CURE)
-    played = replace(
-        played,
-        plan=replace(played.plan, right=PLAN.right),
-        batches=tuple(replace(batch, number=number) for number, batch in enumerate(played.batches, 1)),
-        alerts=tuple(replace(alert, name=PAGED.name, says=PAGED.says) for alert in played.alerts),
+    drill_log = log("..✖✖✓✓", *CURE)
+    drill_log = replace(
+        drill_log,
+        plan=replace(drill_log.plan, right=PLAN.right),
+        batches=tuple(replace(batch, number=number) for number, batch in enumerate(drill_log.batches, 1)),
+        alerts=tuple(replace(alert, name=PAGED.name, says=PAGED.message) for alert in drill_log.alerts),
         deeds=tuple(
-            replace(done, deed=replace(done.deed, what=PLAN.right)) if done.deed.verb == "diagnose" else done
-            for done in played.deeds
+            replace(record, deed=replace(record.deed, what=PLAN.right)) if record.deed.verb == "diagnose" else record
+            for record in drill_log.deeds
         ),
     )
-    drill = replace(score_and_save(played, CARD, None, blind=True), at_s=0.0)
+    drill = replace(score_and_save(drill_log, CARD, None, blind=True), at_s=0.0)
     told = build_debrief(drill, CARD, EFFECTS)
-    struck = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)
-    return replace(RECOVERED, debrief=replace(told, batches=struck))
+    with_faults = tuple(replace(one, faults=("pause w1",)) if one.number >= 3 else one for one in told.batches)
+    return replace(RECOVERED, debrief=replace(told, batches=with_faults))
 
 
 MOMENTS = {
     "starting": STARTING,
     "quiet": QUIET,
     "paging": PAGING,
-    "taken": TAKEN,
-    "acted": ACTED,
+    "taken": ACKNOWLEDGED,
+    "acted": MITIGATED,
     "recovered": RECOVERED,
-    "measuring": MEASURING,
+    "measuring": COMPARING,
     "lost": LOST,
     "debrief": debriefed(),
 }
@@ -119,27 +125,27 @@ class FakeDrill:
     def __init__(self, view: DrillView) -> None:
         self.view = view
         self.changed: Callable[[DrillView], None] = lambda view: None
-        self.given: list[str] = []
+        self.commands: list[str] = []
 
     async def play(self) -> None:
-        self.given.append("play")
+        self.commands.append("play")
 
-    async def read(self, batch: int) -> None:
-        self.given.append(f"read {batch}")
+    async def load_batch(self, batch: int) -> None:
+        self.commands.append(f"read {batch}")
 
-    def give(self, line: str) -> str:
-        if not self.view.pages and line in ("take", "hint", "over"):
+    def execute(self, line: str) -> str:
+        if not self.view.pages and line in ("ack", "hint", "resolve"):
             raise UsageError(f"{line}: you have not been paged yet")
         parse_action(line, CARD, PLAN.choices)
-        self.given.append(line)
-        return "pending: the running batch must also be clean" if line == "over" else ""
+        self.commands.append(line)
+        return "pending: the running batch must also be clean" if line == "resolve" else ""
 
-    def offers(self, text: str) -> tuple[str, ...]:
+    def complete(self, text: str) -> tuple[str, ...]:
         return ()
 
-    def explained(self, text: str) -> tuple[str, ...]:
+    def explain(self, text: str) -> tuple[str, ...]:
         return ()
 
     def write_post_mortem(self) -> str:
-        self.given.append("post-mortem")
+        self.commands.append("post-mortem")
         return "postmortem.md"

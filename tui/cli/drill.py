@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from tui.state import UiState
 
 # The role in which a user joins a drill.
-Seat = Literal["trainee", "instructor", "observer"]
+JoinRole = Literal["trainee", "instructor", "observer"]
 _STDIN_DESCRIPTOR = 0
 
 _LEVEL_HELP = "Difficulty. Level 1 allows more time and lists fewer root causes."
@@ -63,7 +63,9 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 
 @click.command("drill", epilog=EPILOG)
 @OPTIONAL_SLUG
-@click.option("--random", "anything", is_flag=True, help="Choose any incident, even one that is not due for practice.")
+@click.option(
+    "--random", "any_incident", is_flag=True, help="Choose any incident, even one that is not due for practice."
+)
 @click.option(
     "--family", default="", metavar="WORD", help="Choose from one incident family, such as locks, quorum or saga."
 )
@@ -73,19 +75,25 @@ Exit codes: 0 recovered and correctly diagnosed, 1 not recovered or not correctl
 )
 @click.option("--lab", is_flag=True, help="Diagnose a node or network fault in a five-node lab cluster.")
 @click.option(
-    "--join", "--seat", "seat", type=click.Choice(get_args(Seat)), is_flag=False, flag_value="trainee", help=_JOIN_HELP
+    "--join",
+    "--seat",
+    "role",
+    type=click.Choice(get_args(JoinRole)),
+    is_flag=False,
+    flag_value="trainee",
+    help=_JOIN_HELP,
 )
 @click.option("--lines", is_flag=True, help="Use a text prompt instead of the full-screen console.")
 @click.option("--script", default="", metavar="FILE", help="Run timed actions from FILE (- for standard input).")
 @run_options
 def command(
     slug: str,
-    anything: bool,
+    any_incident: bool,
     family: str,
     level: int,
     batches: int | None,
     lab: bool,
-    seat: Seat | None,
+    role: JoinRole | None,
     lines: bool,
     script: str,
     seed: int | None,
@@ -107,23 +115,23 @@ def command(
     blind = not slug  # the trainee does not see the incident's name until the debrief
     resumed = None
     interactive = not script and not as_json and sys.stdin.isatty()
-    if seat is not None:
+    if role is not None:
         from tui.cli.drill_join import find_drill_for_trainee, invite_trainee, join_drill
 
-        if anything or family or lab:
+        if any_incident or family or lab:
             raise UsageError("--join cannot be combined with --random, --family or --lab")
-        if slug and seat != "instructor":
+        if slug and role != "instructor":
             raise UsageError("only an instructor can choose the incident: use --join instructor, or omit SLUG")
-        if script and seat != "trainee":
-            raise UsageError(f"--script cannot be combined with --join {seat}: only a trainee can run a script")
-        if seat != "trainee":
-            return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(seat, seed)
-        chosen = find_drill_for_trainee(seed, by_hand=interactive)
+        if script and role != "trainee":
+            raise UsageError(f"--script cannot be combined with --join {role}: only a trainee can run a script")
+        if role != "trainee":
+            return invite_trainee(slug, choose_seed(seed), level, batches or 0) if slug else join_drill(role, seed)
+        chosen = find_drill_for_trainee(seed, interactive=interactive)
         if isinstance(chosen, ClaimedCheckpoint):
             resumed_plan = chosen.log.plan
             resumed = chosen
             slug = resumed_plan.slug
-            scale = chosen.rest.scale
+            scale = chosen.resume_state.scale
             blind = chosen.blind
             seed = resumed_plan.seed
             level = resumed_plan.level
@@ -134,7 +142,7 @@ def command(
             batches = chosen.batches
     requested_seed = seed
     seed = choose_seed(seed)
-    spec = choose_incident(slug, family, requested_seed, seed, anything=anything, lab=lab)
+    spec = choose_incident(slug, family, requested_seed, seed, any_incident=any_incident, lab=lab)
     runs_path = runs_dir(runs)
     plan = resumed.log.plan if resumed is not None else plan_drill(spec, seed, level, batches or 0)
     actions = _read_actions(script, spec, plan) if script else ()
@@ -147,9 +155,9 @@ def command(
     options = DrillOptions(
         spec, level, batches or 0, seed, scale, urls, runs_path, drills_home(), effects_home(), blind, resumed
     )
-    if interactive and not lines and _has_screen():
+    if interactive and not lines and _supports_full_screen():
         return _drill_on_screen(options)
-    return _drill_in_lines(options, plan, actions, by_hand=interactive, as_json=as_json)
+    return _drill_in_lines(options, plan, actions, interactive=interactive, as_json=as_json)
 
 
 def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAction, ...]:
@@ -172,11 +180,11 @@ def _read_actions(script: str, spec: IncidentSpec, plan: Plan) -> tuple[DrillAct
 
 
 def _drill_in_lines(
-    options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, by_hand: bool, as_json: bool
+    options: DrillOptions, plan: Plan, actions: tuple[DrillAction, ...], *, interactive: bool, as_json: bool
 ) -> int:
     """Run the drill without the full-screen console, save it, print the report and return the exit code.
 
-    `actions` come from a script. With `by_hand`, the trainee types commands at a text prompt.
+    `actions` come from a script. With `interactive`, the trainee types commands at a text prompt.
     """
     from scenarios.drill.checkpoints import checkpointing
     from scenarios.drill.factory import create_session
@@ -184,7 +192,7 @@ def _drill_in_lines(
     from tui.cli.drill_report import build_drill_json, format_drill_report
 
     spec = options.card
-    checkpoint = options.taken_up
+    checkpoint = options.checkpoint
     began_s = time.monotonic()
     title = "drill" if options.blind else spec.slug
     progress(f"{title}: level {plan.level}, seed {plan.seed}, at most {len(plan.batches)} batches")
@@ -198,30 +206,30 @@ def _drill_in_lines(
         lambda text: _print_event(time.monotonic() - began_s, text),
     )
     session.required_scale = partial(measure_uncapped_scale, spec.scenario.core_share)
-    session.interactive = by_hand
+    session.interactive = interactive
     if checkpoint is not None:
         session.resume(checkpoint)
-        began_s -= checkpoint.log.lasted_s
-    with checkpointing(options.kept, session, spec, blind=options.blind, before=checkpoint):
-        log = asyncio.run(_run_in_text_mode(session, spec, plan, by_hand=by_hand))
+        began_s -= checkpoint.log.duration_s
+    with checkpointing(options.kept, session, spec, blind=options.blind, resumed=checkpoint):
+        log = asyncio.run(_run_in_text_mode(session, spec, plan, interactive=interactive))
     drill = score_and_save(log, spec, options.kept, blind=options.blind)
     print_result(build_drill_json(drill), lambda: format_drill_report(spec, drill), as_json=as_json)
     return _exit_code(drill)
 
 
-def _terminal_is_gone() -> bool:
+def _is_terminal_lost() -> bool:
     """Return whether the terminal of an interactive drill was lost, as when ssh disconnects or the window closes."""
     return not sys.stdin.isatty()
 
 
-def _has_screen() -> bool:
+def _supports_full_screen() -> bool:
     from tui.cli.dashboard import DUMB_TERMINALS
 
     return sys.stdout.isatty() and os.environ.get("TERM") not in DUMB_TERMINALS
 
 
 def _exit_code(drill: SavedDrill) -> int:
-    if drill.score.unscored:
+    if drill.score.unscored_reason:
         return UNKNOWN
     return GOOD if drill.succeeded else VIOLATION
 
@@ -231,17 +239,18 @@ def _drill_on_screen(options: DrillOptions) -> int:
     from tui.cli.dashboard import require_terminal
     from tui.cli.drill_report import format_drill_report
     from tui.modes.drill.run import DrillRun
+    from tui.modes.drill.state import CONSOLE_SCREEN
     from tui.state import UiState
 
     require_terminal()
     drill = DrillRun(options)
-    if asyncio.run(_run_console(drill, UiState(screen="desk", lab=False))):
+    if asyncio.run(_run_console(drill, UiState(screen=CONSOLE_SCREEN, lab=False))):
         return INTERRUPTED
-    if drill.last is None:
+    if drill.last_saved is None:
         progress("drill not scored: you quit before it finished")
         return UNKNOWN
-    print(format_drill_report(options.card, drill.last))
-    return _exit_code(drill.last)
+    print(format_drill_report(options.card, drill.last_saved))
+    return _exit_code(drill.last_saved)
 
 
 async def _run_console(drill: DrillRun, ui: UiState) -> bool:
@@ -260,16 +269,16 @@ async def _run_console(drill: DrillRun, ui: UiState) -> bool:
 
     session = IdleSession()
     app = build_app(session, EMPTY, ui, "", DashboardOptions([DrillMode(drill)], begin))
-    lost = True
+    interrupted = True
     try:
-        lost = bool(await run_app(app, session)) or _terminal_is_gone()
-        return lost
+        interrupted = bool(await run_app(app, session)) or _is_terminal_lost()
+        return interrupted
     finally:
-        await drill.close(rests=lost)
+        await drill.close(keep_checkpoint=interrupted)
 
 
-async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Plan, *, by_hand: bool) -> DrillLog:
-    """Run the drill in text mode and return its log. With `by_hand`, also read commands from standard input."""
+async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Plan, *, interactive: bool) -> DrillLog:
+    """Run the drill in text mode and return its log. With `interactive`, also read commands from standard input."""
     from cluster.core.errors import FaultlineError
     from scenarios.drill.attach import serve_drill
     from scenarios.drill.queries import HELP
@@ -282,7 +291,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
         if not line or word in ("quit", "exit", "q"):
             watcher.stop()
             # SIGINT shuts everything down, like Ctrl-C. After a lost terminal, SIGTERM leaves the drill resumable.
-            os.kill(os.getpid(), signal.SIGTERM if _terminal_is_gone() else signal.SIGINT)
+            os.kill(os.getpid(), signal.SIGTERM if _is_terminal_lost() else signal.SIGINT)
             return
         try:
             output = _execute_command(line, session, spec, plan)
@@ -292,7 +301,7 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
             print(wrap_labelled(text), flush=True)
 
     watcher = InputWatcher(_STDIN_DESCRIPTOR, on_input)
-    if by_hand:
+    if interactive:
         session.interactive = True
         print(wrap_labelled(f"Service objective: {spec.seed.task}."))
         print("You are on call. Study the baseline until you are paged.")
@@ -308,13 +317,13 @@ async def _run_in_text_mode(session: DrillSession, spec: IncidentSpec, plan: Pla
             server.end(f"drill finished; root cause: {plan.right}")
             return log
     finally:
-        if by_hand:
+        if interactive:
             watcher.stop()
 
 
 def _execute_command(line: str, session: DrillSession, spec: IncidentSpec, plan: Plan) -> list[str]:
     """Execute a line typed at the text prompt and return its output. Raise `FaultlineError` if it is rejected."""
-    from scenarios.drill.actions import parse_action
+    from scenarios.drill.actions import Verb, parse_action
     from scenarios.drill.queries import run_query, split_command
 
     if not line.strip():
@@ -326,9 +335,9 @@ def _execute_command(line: str, session: DrillSession, spec: IncidentSpec, plan:
         return [f"  {session.progress}", *output] if split_command(line)[0] in ("ps", "log", "find") else output
     action = parse_action(line, spec, plan.choices)
     result = session.perform(action)
-    if action.verb == "over" and not any(done.deed.verb == "note" for done in session.actions):
+    if action.verb == Verb.RESOLVE and not any(record.deed.verb == Verb.NOTE for record in session.actions):
         return ["  Before the debrief, type `note TEXT` to summarize the root cause and your evidence."]
-    return [f"  {result}"] if action.verb == "status" else []
+    return [f"  {result}"] if action.verb == Verb.STATUS else []
 
 
 def _print_event(at_s: float, text: str) -> None:

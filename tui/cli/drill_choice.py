@@ -18,11 +18,11 @@ DEFAULT_LEVEL = 2
 
 
 def choose_incident(
-    slug: str, family: str, seed: int | None, effective_seed: int, *, anything: bool, lab: bool
+    slug: str, family: str, seed: int | None, effective_seed: int, *, any_incident: bool, lab: bool
 ) -> IncidentSpec:
     """Return the spec of the incident to drill. Raise `UsageError` for conflicting options.
 
-    `seed` is the `--seed` option, and `effective_seed` is random if `seed` is None. `anything` is `--random`, which
+    `seed` is the `--seed` option, and `effective_seed` is random if `seed` is None. `any_incident` is `--random`, which
     ignores the practice history.
     """
     from scenarios.catalog import load_specs
@@ -31,10 +31,10 @@ def choose_incident(
     from scenarios.drill.lab.faults import LAB
     from scenarios.drill.selection import filter_by_family, pick_incident
 
-    if sum(map(bool, (slug, family or anything, lab))) > 1:
+    if sum(map(bool, (slug, family or any_incident, lab))) > 1:
         raise UsageError("choose only one of SLUG, --random (or --family) and --lab")
     if slug or lab:
         return load_drill_spec(LAB if lab else slug, effective_seed)
     candidates = filter_by_family(load_specs(), family) if family else load_specs()
-    history = [] if anything or seed is not None else load_all(drills_home())[0]
+    history = [] if any_incident or seed is not None else load_all(drills_home())[0]
     return pick_incident(candidates, effective_seed, history, time.time())

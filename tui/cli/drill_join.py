@@ -78,19 +78,19 @@ def invite_trainee(slug: str, first_seed: int, level: int, batches: int) -> int:
     return asyncio.run(_follow_drill(started[0], "instructor"))
 
 
-def find_drill_for_trainee(seed: int | None, *, by_hand: bool) -> Invitation | ClaimedCheckpoint:
+def find_drill_for_trainee(seed: int | None, *, interactive: bool) -> Invitation | ClaimedCheckpoint:
     """Return a waiting instructor's invitation, or else a disconnected drill to resume.
 
-    Only an interactive trainee (`by_hand`) can resume a drill. Raise `UsageError` if there is nothing to join.
+    Only an `interactive` trainee can resume a drill. Raise `UsageError` if there is nothing to join.
     """
     if waiting := [invitation for invitation in list_invitations() if seed in (None, invitation.seed)]:
         return waiting[-1]
-    if by_hand and (checkpoint := claim_checkpoint(drills_home(), seed)) is not None:
+    if interactive and (checkpoint := claim_checkpoint(drills_home(), seed)) is not None:
         return checkpoint
     if drills := list_running_drills():
         raise UsageError(f"a trainee is already on call ({_describe_drills(drills)}); use --join observer to watch")
-    if by_hand and (lost := find_expired(drills_home(), seed)) is not None:
-        when = time.strftime("%H:%M", time.localtime(lost.at_s))
+    if interactive and (interrupted := find_expired(drills_home(), seed)) is not None:
+        when = time.strftime("%H:%M", time.localtime(interrupted.at_s))
         raise UsageError(
             f"the drill disconnected at {when} can no longer be resumed (limit: {RESUMABLE_S / 60:.0f} minutes). "
             "Run `faultline drills --score` for its partial score, or `faultline drill` to start another"
@@ -102,17 +102,19 @@ async def _follow_drill(drill: RunningDrill, role: Role) -> int:
     """Follow a drill to its end, rejoining if the trainee disconnects and resumes."""
     current: RunningDrill | None = drill
     while current is not None:
-        current = await _wait_for_resume(current) if await _attend(current, role) else None
+        current = await _wait_for_resume(current) if await _relay_drill(current, role) else None
     return GOOD
 
 
-async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
+async def _wait_for_resume(interrupted: RunningDrill) -> RunningDrill | None:
     """Wait for a drill to be resumed in another process and return it. Return None if it ended or expired."""
     announced = False
-    while (state := drill_state(drills_home(), lost.seed)) != "over":
-        if resumed := [drill for drill in list_running_drills() if drill.seed == lost.seed and drill.pid != lost.pid]:
+    while (state := drill_state(drills_home(), interrupted.seed)) != "ended":
+        if resumed := [
+            drill for drill in list_running_drills() if drill.seed == interrupted.seed and drill.pid != interrupted.pid
+        ]:
             return resumed[-1]
-        if state == "rests" and not announced:  # disconnected, but still resumable
+        if state == "resumable" and not announced:
             announced = True
             print(
                 with_launcher_name(
@@ -126,7 +128,7 @@ async def _wait_for_resume(lost: RunningDrill) -> RunningDrill | None:
     return None
 
 
-async def _attend(drill: RunningDrill, role: Role) -> bool:
+async def _relay_drill(drill: RunningDrill, role: Role) -> bool:
     """Print a drill's events and forward input to it. Return True if the drill closed, False if the user left."""
     try:
         client = await attach_to_drill(drill, role)

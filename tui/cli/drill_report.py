@@ -10,18 +10,18 @@ from msgspec.structs import asdict
 
 from scenarios.card.model import IncidentSpec
 from scenarios.drill.debrief import (
-    Effect,
+    ObservedEffect,
     describe_evidence,
     describe_impact,
     describe_key_signal,
+    explain_wrong_diagnosis,
     format_points,
     measure_effects,
-    why_not,
 )
 from scenarios.drill.effects import Effects, load_effects
 from scenarios.drill.history import SavedDrill
-from scenarios.drill.impact import Impact
 from scenarios.drill.lab.faults import LAB
+from scenarios.drill.rating import Rating
 from scenarios.drill.scoring import DrillLog
 from tui.cli.exits import GOOD, print_error
 from tui.cli.user_paths import effects_home
@@ -36,7 +36,9 @@ def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
     times = score.times
     name = spec.slug if drill.ended else f"{spec.slug} (interrupted)"
     lines = [
-        f"{name}: {score.total} of 100" if not score.unscored else f"{name}: not scored: {score.unscored}",
+        f"{name}: {score.total} of 100"
+        if not score.unscored_reason
+        else f"{name}: not scored: {score.unscored_reason}",
         f"  points     {format_points(score)}",
         f"  batches    {' '.join(_batch_glyph(batch.invalid, batch.clean) for batch in log.batches)}",
         f"  impact     {describe_impact(log, score, spec.drill)}",
@@ -44,12 +46,13 @@ def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
         f"  diagnosis  {score.diagnosis or 'none'}{' ✓' if score.right else ''}",
     ]
     if not score.right:
-        reason = why_not(spec, score.diagnosis_id)
+        reason = explain_wrong_diagnosis(spec, score.diagnosis_id)
         lines += [f"  ruled out  {reason}"] if reason else []
         lines.append(f"  cause      {log.plan.right}")
     lines += _change_and_fix_lines(log)
     lines.append(
-        f"  times      page {_after(times.page)} · ack {_after(times.take)} · recovery {_after(times.recover)}"
+        f"  times      page {_format_delay(times.page_s)} · ack {_format_delay(times.acknowledge_s)}"
+        f" · recovery {_format_delay(times.recover_s)}"
     )
     lesson = " ".join(spec.drill.lesson.split())
     return "\n".join(
@@ -64,25 +67,26 @@ def format_drill_report(spec: IncidentSpec, drill: SavedDrill) -> str:
 
 
 def _change_and_fix_lines(log: DrillLog) -> Iterator[str]:
-    measured = _measured(log.plan.slug)
-    for change, impact, why in _changes(log, measured):
-        isolated_impact = f" ({impact.text}{f': {why}' if why else ''})" if impact else ""
-        yield f"  changed    {listed(change.settings)}: {change.description}{isolated_impact}"
+    measured = _load_measured_effects(log.plan.slug)
+    for change, rating, served_note in _rate_mitigations(log, measured):
+        detail = f": {served_note}" if served_note else ""
+        isolated_rating = f" ({rating.text}{detail})" if rating else ""
+        yield f"  changed    {listed(change.settings)}: {change.description}{isolated_rating}"
     if measured is not None and measured.cure:
         yield f"  fix        {listed(measured.cure)} (minimal fix)"
 
 
 def build_drill_json(drill: SavedDrill) -> dict[str, Any]:
     """Build the JSON report: the saved drill, the effect of each change, and the minimal fix if it was measured."""
-    measured = _measured(drill.log.plan.slug)
+    measured = _load_measured_effects(drill.log.plan.slug)
     changed = [
-        {**change._asdict(), "does": impact.json_value if impact else "", "why": why}
-        for change, impact, why in _changes(drill.log, measured)
+        {**change._asdict(), "does": rating.json_value if rating else "", "why": served_note}
+        for change, rating, served_note in _rate_mitigations(drill.log, measured)
     ]
     return {**asdict(drill), "changed": changed, "cure": measured.cure if measured is not None else ()}
 
 
-def _measured(slug: str) -> Effects | None:
+def _load_measured_effects(slug: str) -> Effects | None:
     """Return the measured effects of an incident's mitigations, if any. Lab drills have none."""
     return load_effects(effects_home(), slug, _warn_once) if slug != LAB else None
 
@@ -92,14 +96,14 @@ def _warn_once(text: str) -> None:
     print_error(text, GOOD)
 
 
-def _changes(log: DrillLog, measured: Effects | None) -> list[tuple[Effect, Impact | None, str]]:
-    """Pair each change with the impact measured for it in isolation and an explanation, where those are known."""
-    impacts = (
+def _rate_mitigations(log: DrillLog, measured: Effects | None) -> list[tuple[ObservedEffect, Rating | None, str]]:
+    """Return each mitigation with its rating in isolation and a note on the requests served, where those are known."""
+    ratings = (
         {change.settings: (measured.classify(change), measured.describe_served(change)) for change in measured.alone}
         if measured is not None
         else {}
     )
-    return [(change, *impacts.get(change.settings, (None, ""))) for change in measure_effects(log)]
+    return [(change, *ratings.get(change.settings, (None, ""))) for change in measure_effects(log)]
 
 
 def _batch_glyph(invalid: bool, clean: bool) -> str:
@@ -108,5 +112,5 @@ def _batch_glyph(invalid: bool, clean: bool) -> str:
     return "✓" if clean else "✖"
 
 
-def _after(seconds: float | None) -> str:
+def _format_delay(seconds: float | None) -> str:
     return "never" if seconds is None else f"after {seconds:g} s"

@@ -27,13 +27,13 @@ if TYPE_CHECKING:
     "--due", is_flag=True, help="List up to three incidents that are due for practice, from different families."
 )
 @click.option(
-    "--score", "again", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
+    "--score", "rescore", is_flag=True, help="Recompute the scores from the saved drills and print full reports."
 )
 @click.option(
-    "--postmortem", "wanted", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown."
+    "--postmortem", "postmortem", is_flag=True, help="Print a draft post-mortem of the latest drill, in Markdown."
 )
 @JSON
-def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_json: bool) -> int:
+def command(files: tuple[str, ...], due: bool, rescore: bool, postmortem: bool, as_json: bool) -> int:
     """List past drills and their scores, or compare saved drills.
 
     Without FILE, list your own drills and when each incident is next due for practice. Each FILE is the output of
@@ -42,17 +42,17 @@ def command(files: tuple[str, ...], due: bool, again: bool, wanted: bool, as_jso
     from scenarios.drill.debrief import render_postmortem
     from scenarios.drill.factory import load_drill_spec
 
-    if wanted + due + again > 1 or (wanted and as_json):
+    if postmortem + due + rescore > 1 or (postmortem and as_json):
         raise UsageError("choose only one of --due, --score and --postmortem; --postmortem does not support --json")
     if files and due:
         raise UsageError("--due applies only to your own drills: omit the FILE arguments")
     drills = _read_drills(files)
-    if wanted:
+    if postmortem:
         if not drills:
             raise UsageError("no saved drill to write a post-mortem for; start one with `faultline drill`")
         newest = max(drills.values(), key=lambda drill: drill.at_s)
         print(render_postmortem(newest, load_drill_spec(newest.log.plan.slug, newest.log.plan.seed)), end="")
-    elif again:
+    elif rescore:
         _rescore(drills, as_json=as_json)
     elif files:
         print_result({"drills": [*drills.values()]}, lambda: _comparison_tables(drills), as_json=as_json)
@@ -106,7 +106,7 @@ def _print_history(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     when = {slug: _day(at_s) for slug, at_s in all_due_s(drills).items()}
     print_result(
         {"drills": drills, "due": when},
-        lambda: "\n".join([_table_of_drills(drills, when), *_resumable_notices()]),
+        lambda: "\n".join([_format_history(drills, when), *_resumable_notices()]),
         as_json=as_json,
     )
 
@@ -133,7 +133,7 @@ def _print_due(drills: Sequence[SavedDrill], *, as_json: bool) -> None:
     due = {drill.log.plan.slug: _day(when[drill.log.plan.slug]) for drill in due_drills}
     document = {"drills": due_drills, "due": due}
     print_result(
-        document, lambda: _table_of_drills(due_drills, due) if due_drills else _nothing_due_text(when), as_json=as_json
+        document, lambda: _format_history(due_drills, due) if due_drills else _nothing_due_text(when), as_json=as_json
     )
 
 
@@ -144,7 +144,7 @@ def _nothing_due_text(when: dict[str, float]) -> str:
     return f"Nothing is due. Next: {slug} on {_day(when[slug])}. Run `faultline drill` to try a new incident."
 
 
-def _table_of_drills(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
+def _format_history(drills: Sequence[SavedDrill], due: dict[str, str]) -> str:
     if not drills:
         return "No saved drills. Start one with `faultline drill`."
     lines = _rows(drills, due, "%Y-%m-%d %H:%M")
@@ -182,13 +182,13 @@ def _day(at_s: float) -> str:
 
 
 def _points(drill: SavedDrill) -> str:
-    return "–" if drill.score.unscored else f"{drill.score.total}{'*' * drill.log.injected}"
+    return "–" if drill.score.unscored_reason else f"{drill.score.total}{'*' * drill.log.has_injected_fault}"
 
 
 def _footnote(drills: Iterable[SavedDrill]) -> list[str]:
     return (
         ["* not comparable with other scores: an instructor injected a fault"]
-        if any(drill.log.injected for drill in drills)
+        if any(drill.log.has_injected_fault for drill in drills)
         else []
     )
 
@@ -203,8 +203,8 @@ def _recovered(drill: SavedDrill) -> str:
     if not drill.ended:
         return "interrupted"
     return (
-        f"in {drill.score.times.recover:g} s"
-        if drill.score.recovered and drill.score.times.recover is not None
+        f"in {drill.score.times.recover_s:g} s"
+        if drill.score.recovered and drill.score.times.recover_s is not None
         else "no"
     )
 
@@ -230,7 +230,7 @@ def _comparison_rows(group_key: tuple[str, int, int], drills: dict[str, SavedDri
     yield f"  {'':<{names}}{'score':>5}  {headings}  {'hints':>5}  {'time to ack':>11}  recovered"
     for name, drill in drills.items():
         score = drill.score
-        ack_time = f"{score.times.take:g} s" if score.times.take is not None else "never"
+        ack_time = f"{score.times.acknowledge_s:g} s" if score.times.acknowledge_s is not None else "never"
         parts = "  ".join(f"{score.parts[part]:>9g}" for part in MAX_POINTS)
         yield (
             f"  {mask_controls(name):<{names}}{_points(drill):>5}  {parts}  "

@@ -17,16 +17,16 @@ from cluster.telemetry.events import NodeState, OpsCounted
 from cluster.telemetry.view import ClusterView
 
 # Alert kind -> display name.
-NAMES: Final = {
-    "unanswered": "HighErrorRate",
+ALERT_NAMES: Final = {
+    "errors": "HighErrorRate",
     "latency": "HighLatency",
     "throughput": "LowThroughput",
     "suspected": "MemberSuspected",
     "lag": "ReplicationLag",
 }
 # How long a condition must hold before its alert fires.
-LASTING_US: Final[dict[str, Micros]] = {
-    "unanswered": 0,  # already measured over `WINDOW_US`
+FIRES_AFTER_US: Final[dict[str, Micros]] = {
+    "errors": 0,  # already measured over `WINDOW_US`
     "latency": 3 * SECOND,
     "throughput": 3 * SECOND,
     "suspected": 2 * SECOND,
@@ -34,7 +34,7 @@ LASTING_US: Final[dict[str, Micros]] = {
 }
 WINDOW_US: Final[Micros] = 3 * SECOND
 SUCCESS_RATE_MIN = 0.5  # the lowest acceptable success rate within the window
-SLOW_US: Final[Micros] = 150 * MS
+HIGH_LATENCY_US: Final[Micros] = 150 * MS
 LATENCY_FACTOR_MAX = 3  # the highest acceptable p99 latency, as a multiple of the baseline
 # The lowest acceptable share of baseline throughput. Blocked clients send less, so the error rate can stay low.
 THROUGHPUT_SHARE_MIN = 0.6
@@ -44,24 +44,24 @@ _STALE_US: Final[Micros] = 1_500 * MS
 
 
 class LabAlert(msgspec.Struct, frozen=True):
-    """An alert. `value` is the measurement that triggered it, and `says` its message."""
+    """An alert. `kind` is a key of `ALERT_NAMES`, and `value` is the measurement that triggered the alert."""
 
     kind: str
     value: float
-    says: str
+    message: str
 
     @property
     def name(self) -> str:
         """Return the display name."""
-        return NAMES[self.kind]
+        return ALERT_NAMES[self.kind]
 
 
 class LabAlertMonitor:
     """Evaluates the alert rules. Call `evaluate` after each update of the cluster view."""
 
     def __init__(self) -> None:
-        self._since: dict[str, Micros] = {}
-        self._counted: deque[OpsCounted] = deque()
+        self._firing_since_us: dict[str, Micros] = {}
+        self._op_samples: deque[OpsCounted] = deque()
         self._baseline_p99_us: list[Micros] = []
         self._baseline_succeeded: list[int] = []  # successful requests per `WINDOW_US`
 
@@ -75,8 +75,10 @@ class LabAlertMonitor:
     def evaluate(self, view: ClusterView) -> list[LabAlert]:
         """Return the alerts whose condition has held long enough to fire."""
         found = {alert.kind: alert for alert in self._current_alerts(view)}
-        self._since = {kind: self._since.get(kind, view.now_us) for kind in found}
-        return [alert for kind, alert in found.items() if view.now_us - self._since[kind] >= LASTING_US[kind]]
+        self._firing_since_us = {kind: self._firing_since_us.get(kind, view.now_us) for kind in found}
+        return [
+            alert for kind, alert in found.items() if view.now_us - self._firing_since_us[kind] >= FIRES_AFTER_US[kind]
+        ]
 
     def _current_alerts(self, view: ClusterView) -> Iterator[LabAlert]:
         """Yield an alert for each condition that holds at this instant."""
@@ -94,12 +96,14 @@ class LabAlertMonitor:
         sent, succeeded = self._window_counts(ops)
         if sent and succeeded < sent * SUCCESS_RATE_MIN:
             yield LabAlert(
-                "unanswered",
+                "errors",
                 sent - succeeded,
                 f"{succeeded} of {sent} requests succeeded in the last {WINDOW_US // SECOND} s",
             )
             return
-        if ops.p99_us > max(SLOW_US, LATENCY_FACTOR_MAX * (baseline_us := median(self._baseline_p99_us or [0]))):
+        if ops.p99_us > max(
+            HIGH_LATENCY_US, LATENCY_FACTOR_MAX * (baseline_us := median(self._baseline_p99_us or [0]))
+        ):
             baseline = f" (baseline {baseline_us / MS:.0f} ms)" if baseline_us else ""
             yield LabAlert("latency", ops.p99_us / MS, f"p99 latency {ops.p99_us / MS:.0f} ms{baseline}")
         if sent and succeeded < THROUGHPUT_SHARE_MIN * (baseline_succeeded := median(self._baseline_succeeded or [0])):
@@ -111,12 +115,12 @@ class LabAlertMonitor:
 
     def _window_counts(self, ops: OpsCounted) -> tuple[int, int]:
         """Return the requests sent and succeeded in the last `WINDOW_US`; (0, 0) until a full window has passed."""
-        counted = self._counted
-        if not counted or counted[-1] != ops:
-            counted.append(ops)
-        while len(counted) > 1 and counted[1].at_us <= ops.at_us - WINDOW_US:
-            counted.popleft()
-        first = counted[0]
+        samples = self._op_samples
+        if not samples or samples[-1] != ops:
+            samples.append(ops)
+        while len(samples) > 1 and samples[1].at_us <= ops.at_us - WINDOW_US:
+            samples.popleft()
+        first = samples[0]
         return (0, 0) if ops.at_us - first.at_us < WINDOW_US else (ops.invoked - first.invoked, ops.ok - first.ok)
 
 

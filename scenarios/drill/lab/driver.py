@@ -24,23 +24,23 @@ from cluster.telemetry.control import LabSpec
 from cluster.telemetry.fold import fold_all
 from scenarios.card.model import IncidentSpec
 from scenarios.drill.actions import DrillAction
-from scenarios.drill.driver import Answer
+from scenarios.drill.driver import ResultCallback
 from scenarios.drill.history import ClaimedCheckpoint, ResumeState
 from scenarios.drill.journal import Journal
 from scenarios.drill.lab.alerts import LabAlertMonitor
-from scenarios.drill.lab.faults import NO, NODES, pick_fault
+from scenarios.drill.lab.faults import NO, NODES, SLOW_LEADER, pick_fault
 from scenarios.drill.lab.observer import LabObserver
 from scenarios.drill.observations import BatchObservation
 from scenarios.drill.plan import LEVELS, Batch, Plan
 from scenarios.drill.scoring import BatchResult, last_diagnosis
 from scenarios.records.outcome import AlertFired
 
-READY_WITHIN_S = 20.0
+LEADER_TIMEOUT_S = 20.0
 SETTLE_S = 2.0  # time for the clients to find the first leader
 TRANSFERS_MAX = 5
-TRANSFER_S = 1.0
-STEP_S = 0.5  # between the steps of a fault that is injected gradually
-CREW_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
+TRANSFER_WAIT_S = 1.0
+FAULT_STEP_INTERVAL_S = 0.5  # between the steps of a fault that is injected gradually
+REPAIR_DURATION_S = 10.0  # how long a repair takes, whether or not the diagnosis is right
 RESTART_DOWNTIME = "300ms"
 
 
@@ -64,10 +64,10 @@ class LabDriver:
         self._journal = journal
         self._observer = observer
         self._monitor = monitor
-        self._batch_s = LEVELS[plan.level].beat_s * scale
+        self._batch_s = LEVELS[plan.level].batch_interval_s * scale
         self._fault = pick_fault(plan.seed)
         self._fault_injected = False
-        self._up = False
+        self._is_running = False
         self._firing: set[str] = set()  # alert kinds
         self._firing_us: Micros = 0  # how long any alert has been firing in this batch
         self._last_node_number = len(NODES)
@@ -92,7 +92,7 @@ class LabDriver:
         return self._observer.snapshot()
 
     def load_observation(self, batch: BatchResult) -> BatchObservation:
-        return replace(self._observations[batch.number], opened_s=batch.began_s)
+        return replace(self._observations[batch.number], setup_s=batch.began_s)
 
     @asynccontextmanager
     async def start(self) -> AsyncIterator[None]:
@@ -104,19 +104,19 @@ class LabDriver:
                 self._tasks = tasks
                 event_task = tasks.create_task(self._follow_lab())
                 await self._wait_for_leader()
-                self._up = True
+                self._is_running = True
                 yield
-                self._up = False
+                self._is_running = False
                 for task in (event_task, *self._background):
                     task.cancel()
         finally:
             await self._session.close(end=True)
 
     async def _wait_for_leader(self) -> None:
-        until_s = time.monotonic() + READY_WITHIN_S
+        until_s = time.monotonic() + LEADER_TIMEOUT_S
         while not any(not term.ended_us for term in self._view.reigns):
             if time.monotonic() > until_s:
-                raise EnvironmentFailed(f"the lab elected no leader within {READY_WITHIN_S:.0f} s")
+                raise EnvironmentFailed(f"the lab elected no leader within {LEADER_TIMEOUT_S:.0f} s")
             await asyncio.sleep(0.05)
         await asyncio.sleep(SETTLE_S)
 
@@ -131,16 +131,16 @@ class LabDriver:
         raise EnvironmentFailed(f"the lab stopped: {self._view.closed or 'reason unknown'}")
 
     def _check_alerts(self, elapsed_us: Micros) -> None:
-        """Page once for each alert that starts firing. Baseline batches never page; they train the monitor."""
+        """Page once for each alert that starts firing. Baseline batches never page; they set the alert baselines."""
         firing = self._monitor.evaluate(self._view)
-        baseline = self._journal.current is None or not self._journal.current.struck
+        baseline = self._journal.current is None or not self._journal.current.affected
         if baseline:
             self._monitor.update_baseline(self._view)
         if firing:
             self._firing_us += elapsed_us
         for alert in firing:
             if not baseline and alert.kind not in self._firing:
-                self._journal.page(AlertFired(alert.name, 0.0, alert.value, alert.says))
+                self._journal.page(AlertFired(alert.name, 0.0, alert.value, alert.message))
         self._firing = {alert.kind for alert in firing}
 
     # ---- batches
@@ -151,18 +151,18 @@ class LabDriver:
         self._observer.begin(self._view)
         self._firing_us = 0
         succeeded_before = self._succeeded
-        if batch.struck and not self._fault_injected:
+        if batch.affected and not self._fault_injected:
             await self._inject_planned_fault()
         await asyncio.sleep(max(0.0, began_s + self._batch_s - time.monotonic()))
         elapsed_s = time.monotonic() - began_s
         succeeded_per_s = (self._succeeded - succeeded_before) / elapsed_s
-        if not batch.struck:
+        if not batch.affected:
             self._baseline_per_s = max(self._baseline_per_s, succeeded_per_s)
         self._observations[batch.number] = self._observer.snapshot()
         violations = round(self._firing_us / SECOND)
         return BatchResult(
             batch.number,
-            batch.struck,
+            batch.affected,
             round(self._journal.batch_offset_s, 3),
             self._journal.now_s(),
             "FAIL" if violations else "PASS",
@@ -182,14 +182,14 @@ class LabDriver:
         """Inject the drill's fault. For a slow leader, first make the target the leader; a transfer can fail."""
         self._fault_injected = True
         node = self._fault.nodes[0]
-        for _ in range(TRANSFERS_MAX if self._fault.kind == "far" else 0):
+        for _ in range(TRANSFERS_MAX if self._fault.kind == SLOW_LEADER else 0):
             if any(term.node == node for term in self._view.reigns if not term.ended_us):
                 break
             await self._session.submit(f"transfer {node}")
-            await asyncio.sleep(TRANSFER_S)
+            await asyncio.sleep(TRANSFER_WAIT_S)
         for _ in range(self._fault.steps):
             await self._session.submit(self._fault.command)
-            await asyncio.sleep(STEP_S)
+            await asyncio.sleep(FAULT_STEP_INTERVAL_S)
 
     async def unmitigated_violations(self) -> int:
         """Return the length of a batch in seconds: an unmitigated fault keeps an alert firing throughout."""
@@ -208,7 +208,7 @@ class LabDriver:
             if diagnosis is None:
                 raise UsageError("repair: diagnose the root cause first, so that the crew knows what to repair")
             self._spawn(self._repair(diagnosis.deed, len(self._journal.actions)))
-            return f"repair crew dispatched, ETA {CREW_S * self._scale:.0f} s"
+            return f"repair crew dispatched, ETA {REPAIR_DURATION_S * self._scale:.0f} s"
         self._spawn(self._submit_operation(name, value))
         return "applied immediately"
 
@@ -217,34 +217,34 @@ class LabDriver:
         self._spawn(self._submit_operation("restart", name))
         return "applied immediately"
 
-    def inject(self, line: str, on_result: Answer) -> str:
+    def inject(self, line: str, on_result: ResultCallback) -> str:
         self._require_running()
         parse(line)  # raises on a syntax error, before the command is submitted
         self._spawn(self._submit_injection(line, on_result))
         return f"injecting: {line}"
 
     def _require_running(self) -> None:
-        if not self._up:
+        if not self._is_running:
             raise UsageError("the cluster is not running")
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         self._background.append(self._tasks.create_task(work))
 
-    async def _submit_injection(self, line: str, on_result: Answer) -> None:
+    async def _submit_injection(self, line: str, on_result: ResultCallback) -> None:
         await self._session.submit(line)
         on_result(f"sent to the lab: {line}")
         self._journal.add_remark("inject", line)
 
     async def _repair(self, diagnosis: DrillAction, index: int) -> None:
         """Wait for the crew, heal the lab if the diagnosis is right, and store the result in action number `index`."""
-        await asyncio.sleep(CREW_S * self._scale)
-        correct = diagnosis.answer_id == self._fault.id
+        await asyncio.sleep(REPAIR_DURATION_S * self._scale)
+        correct = diagnosis.root_cause_id == self._fault.id
         if correct:
             await self._session.submit("heal")
         result = "fault repaired" if correct else "no such fault found"
         self._observer.write("crew", f"{result}: {diagnosis.what}", self._view.now_us)
         actions = self._journal.actions
-        actions[index] = replace(actions[index], effect=f"repair crew: {result}", since_s=self._journal.now_s())
+        actions[index] = replace(actions[index], effect=f"repair crew: {result}", delayed_until_s=self._journal.now_s())
         self._journal.announce(f"repair crew: {result}")
 
     async def _submit_operation(self, name: str, node: str) -> None:

@@ -25,93 +25,100 @@ from scenarios.drill.plan import FALSE_ALARM, LEVELS, Batch, Choice, Plan
 
 LAB = "lab"  # used in place of an incident slug
 NODES: tuple[NodeId, ...] = ("n1", "n2", "n3", "n4", "n5")
-NO = "no"  # the idle value of the operator settings
+NO = "no"  # the resting value of the settings that stand for one-off operations
 WHERE_TO_LOOK = "Compare the nodes: log gaps, replication lag, disk latency, peer RTT, and which nodes are suspected."
 # The longest allowed fault duration, which exceeds any drill.
-_FOR = "60min"
+_FAULT_DURATION = "60min"
 
 
 class FaultKind(msgspec.Struct, frozen=True):
     """A type of fault.
 
     Attributes:
-        one: The root cause text for one node; `many` is the text for several.
+        singular_text: The root cause text for one node.
+        plural_text: The root cause text for several nodes; empty if the fault affects only one.
         command: The template of the lab command that injects it.
-        shows: The symptom by which a trainee can recognize it.
-        actions: The follow-up actions for the post-mortem.
-        counts: The numbers of nodes that it can affect.
+        symptom: The symptom by which a trainee can recognize it.
+        action_items: The follow-up actions for the post-mortem.
+        node_counts: The numbers of nodes that it can affect.
         steps: How many times the command is repeated, for a fault that builds up gradually.
     """
 
-    one: str
-    many: str
+    singular_text: str
+    plural_text: str
     command: str
-    shows: str
+    symptom: str
     lesson: str
-    actions: tuple[str, ...]
-    counts: tuple[int, ...] = (1, 3)
+    action_items: tuple[str, ...]
+    node_counts: tuple[int, ...] = (1, 3)
     steps: int = 1
 
 
-# The keys are part of the stored answer ids: "hung" is a stalled disk, "apart" a partition and "far" a slow leader.
+# The kinds of fault. Saved drills and drill scripts contain these values in their root cause ids.
+HUNG_PROCESS = "stopped"
+CRASHED_PROCESS = "killed"
+STALLED_DISK = "hung"
+PARTITION = "apart"
+SLOW_LEADER = "far"
+
 KINDS = {
-    "stopped": FaultKind(
-        one="Hung process on {nodes}",
-        many="Hung processes on {nodes}",
-        command=f"pause {{list}} {_FOR}",
-        shows="a hung process is listed as up but logs nothing",
+    HUNG_PROCESS: FaultKind(
+        singular_text="Hung process on {nodes}",
+        plural_text="Hung processes on {nodes}",
+        command=f"pause {{list}} {_FAULT_DURATION}",
+        symptom="a hung process is listed as up but logs nothing",
         lesson="""A hung process is not down: its port and connections stay open, so callers wait instead of getting an
 error. The only symptom is silence, and only a timeout ends the wait.""",
-        actions=(
+        action_items=(
             "Find out why the process hung: a debugger, a frozen container or memory exhaustion",
             "Kill and restart the process if it does not recover",
         ),
     ),
-    "killed": FaultKind(
-        one="Crashed process on {nodes}",
-        many="Crashed processes on {nodes}",
-        command=f"crash {{list}} for {_FOR}",
-        shows="a crashed process is listed as down",
+    CRASHED_PROCESS: FaultKind(
+        singular_text="Crashed process on {nodes}",
+        plural_text="Crashed processes on {nodes}",
+        command=f"crash {{list}} for {_FAULT_DURATION}",
+        symptom="a crashed process is listed as down",
         lesson="""The cluster stays available while a majority is up, but each lost node reduces the number of further
 failures that it can tolerate. Alert on every node that is down.""",
-        actions=(
+        action_items=(
             "Find out why the process crashed and was not restarted",
             "Run the process under a supervisor that restarts it",
         ),
     ),
-    "hung": FaultKind(
-        one="Stalled disk on {nodes}",
-        many="Stalled disks on {nodes}",
-        command=f"disk {{list}} hang for {_FOR}",
-        shows="a node with a stalled disk still sends heartbeats and is not suspected, but its replication lag grows",
+    STALLED_DISK: FaultKind(
+        singular_text="Stalled disk on {nodes}",
+        plural_text="Stalled disks on {nodes}",
+        command=f"disk {{list}} hang for {_FAULT_DURATION}",
+        symptom="a node with a stalled disk still sends heartbeats and is not suspected, but its replication lag grows",
         lesson="""A node that responds to pings is not necessarily healthy. Raft counts only persisted state, so a node
 with a stalled disk cannot acknowledge entries or vote, and falls behind. Monitor the age of the oldest pending
 write.""",
-        actions=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
+        action_items=("Replace the disk or the machine", "Alert on the age of the oldest pending write"),
     ),
-    "apart": FaultKind(
-        one="Network partition isolating {nodes}",
-        many="Network partition separating {nodes} from {others}",
-        command=f"cut {{list}} | {{rest}} for {_FOR}",
-        shows="a partitioned node keeps running and logging, and each side of the partition suspects the other",
+    PARTITION: FaultKind(
+        singular_text="Network partition isolating {nodes}",
+        plural_text="Network partition separating {nodes} from {others}",
+        command=f"cut {{list}} | {{rest}} for {_FAULT_DURATION}",
+        symptom="a partitioned node keeps running and logging, and each side of the partition suspects the other",
         lesson="""Both sides of a partition see the same symptom: the other side is unreachable. The quorum decides
 which side continues: only a majority of all voters can commit.""",
-        actions=(
+        action_items=(
             "Repair the network",
             "Spread the voters across failure domains so that a majority survives any single partition",
         ),
-        counts=(1, 2),
+        node_counts=(1, 2),
     ),
-    "far": FaultKind(
-        one="High latency on all links of the leader, {nodes}",
-        many="",
-        command=f"slow {{list}} 30ms for {_FOR}",
+    SLOW_LEADER: FaultKind(
+        singular_text="High latency on all links of the leader, {nodes}",
+        plural_text="",
+        command=f"slow {{list}} 30ms for {_FAULT_DURATION}",
         steps=5,  # a sudden delay would trigger an election, which removes the symptom
-        shows="a leader with slow links raises client latency, and its peer RTT is high",
+        symptom="a leader with slow links raises client latency, and its peer RTT is high",
         lesson="""A slow leader can be worse than a dead one: its heartbeats arrive in time to prevent an election, yet
 every write waits for it. Transfer leadership to a healthy node.""",
-        actions=("First transfer leadership to another node", "Then repair the links"),
-        counts=(1,),
+        action_items=("First transfer leadership to another node", "Then repair the links"),
+        node_counts=(1,),
     ),
 }
 
@@ -124,7 +131,7 @@ class LabFault(msgspec.Struct, frozen=True):
 
     @property
     def id(self) -> str:
-        """Return the stable id of this answer, such as `killed_n1_n2_n3`."""
+        """The stable id of this root cause, such as `killed_n1_n2_n3`."""
         return "_".join((self.kind, *self.nodes))
 
     @property
@@ -134,7 +141,7 @@ class LabFault(msgspec.Struct, frozen=True):
     @property
     def description(self) -> str:
         kind = KINDS[self.kind]
-        return (kind.one if len(self.nodes) == 1 else kind.many).format(
+        return (kind.singular_text if len(self.nodes) == 1 else kind.plural_text).format(
             nodes=join_nodes(self.nodes), others=join_nodes(self._others)
         )
 
@@ -155,7 +162,7 @@ class LabFault(msgspec.Struct, frozen=True):
 def all_faults() -> Iterator[LabFault]:
     """Yield every fault that a drill can have."""
     for name, kind in KINDS.items():
-        for count in kind.counts:
+        for count in kind.node_counts:
             yield from (LabFault(name, nodes) for nodes in combinations(NODES, count))
 
 
@@ -163,18 +170,18 @@ def pick_fault(seed: int) -> LabFault:
     """Pick a fault from the seed. The kind is sampled before the nodes, so that all kinds are equally likely."""
     rng = random.Random(f"{seed}/{LAB}")
     kind = rng.choice(list(KINDS))
-    count = rng.choice(KINDS[kind].counts)
+    count = rng.choice(KINDS[kind].node_counts)
     return rng.choice([fault for fault in all_faults() if fault.kind == kind and len(fault.nodes) == count])
 
 
 def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
     """Plan a lab drill. `batches` limits the number of batches; 0 uses the level's default."""
     fault = pick_fault(seed)
-    rules = LEVELS[level]
+    difficulty = LEVELS[level]
     rng = random.Random(f"{seed}/{LAB}/{level}")
     baseline_batches = rng.randint(2, 3)
-    count = max(batches or rules.batches, baseline_batches + 1)
-    choices = [fault.choice, *_wrong_choices(fault, rng)[: rules.answers - 2], FALSE_ALARM]
+    count = max(batches or difficulty.max_batches, baseline_batches + 1)
+    choices = [fault.choice, *_wrong_choices(fault, rng)[: difficulty.choice_count - 2], FALSE_ALARM]
     rng.shuffle(choices)
     batch_list = tuple(Batch(k, crc32(f"{seed}/{k}".encode()), k > baseline_batches) for k in range(1, count + 1))
     return Plan(
@@ -191,18 +198,18 @@ def plan_lab_drill(seed: int, level: int, batches: int = 0) -> Plan:
 
 
 def _wrong_choices(fault: LabFault, rng: random.Random) -> list[Choice]:
-    """Return wrong answers, alternating between another fault on the same nodes and the same fault elsewhere."""
+    """Return wrong root causes, alternating between another fault on the same nodes and the same fault elsewhere."""
     same_nodes = [other.choice for other in _plausible_faults(fault.nodes) if other.kind != fault.kind]
     node_sets = [nodes for nodes in combinations(NODES, len(fault.nodes)) if nodes != fault.nodes]
     other_nodes = [LabFault(fault.kind, nodes).choice for nodes in node_sets]
     rng.shuffle(same_nodes)
     rng.shuffle(other_nodes)
-    return [answer for pair in zip_longest(same_nodes, other_nodes) for answer in pair if answer is not None]
+    return [choice for pair in zip_longest(same_nodes, other_nodes) for choice in pair if choice is not None]
 
 
 def _plausible_faults(nodes: tuple[NodeId, ...]) -> list[LabFault]:
-    """Return the faults that could be offered as answers for `nodes`, including ones that are never injected."""
-    return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.many]
+    """Return the faults on `nodes` that can be offered as root causes, including ones that are never injected."""
+    return [LabFault(name, nodes) for name, kind in KINDS.items() if len(nodes) == 1 or kind.plural_text]
 
 
 def build_spec(seed: int) -> IncidentSpec:
@@ -220,9 +227,13 @@ def build_spec(seed: int) -> IncidentSpec:
         drill=Drill(
             alerts=(),
             diagnosis=tuple(_diagnoses(fault)),
-            right_actions=kind.actions,
-            telltale=kind.shows,
-            hints=(WHERE_TO_LOOK, f"{kind.shows[:1].upper()}{kind.shows[1:]}.", f"Look at {join_nodes(fault.nodes)}."),
+            right_actions=kind.action_items,
+            telltale=kind.symptom,
+            hints=(
+                WHERE_TO_LOOK,
+                f"{kind.symptom[:1].upper()}{kind.symptom[1:]}.",
+                f"Look at {join_nodes(fault.nodes)}.",
+            ),
             shown_by=tuple(f"trace/{node}" for node in fault.nodes),
             lesson=kind.lesson,
             reference="",
@@ -233,11 +244,11 @@ def build_spec(seed: int) -> IncidentSpec:
 
 
 def _diagnoses(fault: LabFault) -> Iterator[Diagnosis]:
-    """Yield every possible answer; the wrong ones with the symptoms that they would have caused."""
+    """Yield every candidate root cause. A wrong one is ruled out by the symptom that it would have caused."""
     for count in range(1, len(NODES) // 2 + 2):
         for nodes in combinations(NODES, count):
             for candidate in _plausible_faults(nodes):
-                why_not = "" if candidate == fault else KINDS[candidate.kind].shows
+                why_not = "" if candidate == fault else KINDS[candidate.kind].symptom
                 yield Diagnosis(
                     id=candidate.id,
                     text=candidate.description,

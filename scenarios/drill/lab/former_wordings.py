@@ -1,6 +1,6 @@
-"""The lab drill's answers as earlier releases worded them.
+"""The lab drill's root causes as earlier releases worded them.
 
-This is compatibility data and is never displayed: released drill scripts select an answer by these words. Do not
+This is compatibility data and is never displayed: released drill scripts select a root cause by these words. Do not
 reword it.
 """
 
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-# Fault kind -> its wording for one node and for several.
+# Fault kind (see `faults.KINDS`) -> its wording for one node and for several.
 _TEMPLATES = {
     "stopped": (
         "the process of {nodes} is there and stands still",

@@ -34,8 +34,8 @@ _VERBS: Final = {
     "SNAP": "snapshot",
 }
 _P99_METRIC = f"{CLIENTS} p99 latency ms"
-_US_NS = 1_000
-_STATUS_EVERY_S = 5
+_NS_PER_US = 1_000
+_STATUS_INTERVAL_S = 5
 
 
 class LabObserver:
@@ -47,7 +47,7 @@ class LabObserver:
         self._sampled_us: Micros = 0
         self._lines: list[ObservedLine] = []
         self._counts = Counter[str]()
-        self._silent_us: dict[NodeId, Micros] = {}
+        self._longest_gap_us: dict[NodeId, Micros] = {}
         self._samples: dict[str, list[int]] = {}  # one sample per second
         self._paused: set[NodeId] = set()
         self._view = ClusterView()
@@ -59,12 +59,13 @@ class LabObserver:
         self._sent_before, self._succeeded_before = (view.ops.invoked, view.ops.ok) if view.ops is not None else (0, 0)
         self._lines = []
         self._counts = Counter()
-        self._silent_us = {}
+        self._longest_gap_us = {}
         self._samples = {}
         self._paused = {name for name, node in view.nodes.items() if node.process == "paused"}
         self._view = view
 
     def update(self, view: ClusterView) -> None:
+        """Record the new log lines and log gaps in `view`, and sample the metrics once per second."""
         self._view = view
         new_lines = (
             view.log[len(view.log) - (view.log_total - self._log_total) :] if view.log_total > self._log_total else ()
@@ -74,8 +75,8 @@ class LabObserver:
         self._log_total = view.log_total
         for name, node in view.nodes.items():
             if node.state is not None:
-                self._silent_us[name] = max(
-                    self._silent_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us)
+                self._longest_gap_us[name] = max(
+                    self._longest_gap_us.get(name, 0), view.now_us - max(node.state.at_us, self._began_us)
                 )
         if view.now_us - self._sampled_us >= SECOND:
             self._sampled_us = view.now_us
@@ -83,7 +84,7 @@ class LabObserver:
 
     def write(self, process: str, text: str, at_us: Micros) -> None:
         """Add a log line from a source other than a node, such as the repair crew."""
-        self._lines.append(ObservedLine(at_us * _US_NS, f"trace/{process}", text))
+        self._lines.append(ObservedLine(at_us * _NS_PER_US, f"trace/{process}", text))
 
     def _add_log_line(self, line: LogLine) -> None:
         resumed = line.kind == "UP" and line.node in self._paused
@@ -94,9 +95,9 @@ class LabObserver:
         verb = _VERBS.get(line.kind)
         if verb is None or not line.node or resumed:
             return
-        # The text of a process change names the fault that caused it, which would give the answer away.
+        # The text of a start or exit names the fault that caused it, which would reveal the root cause.
         text = f"pid {line.pid}" if line.kind in ("UP", "DOWN") else line.node_text or line.text
-        self._lines.append(ObservedLine(line.at_us * _US_NS, f"trace/{line.node}", f"{verb}: {text}"))
+        self._lines.append(ObservedLine(line.at_us * _NS_PER_US, f"trace/{line.node}", f"{verb}: {text}"))
         self._counts[f"{line.node} {verb}"] += 1
 
     def _measure(self, view: ClusterView) -> None:
@@ -110,11 +111,13 @@ class LabObserver:
             metrics[_P99_METRIC] = view.ops.p99_us // MS
         for name, value in metrics.items():
             process, _, metric = name.partition(" ")
-            self._lines.append(ObservedLine(view.now_us * _US_NS, f"trace/{process}", f"{metric}={value}", steady=True))
+            self._lines.append(
+                ObservedLine(view.now_us * _NS_PER_US, f"trace/{process}", f"{metric}={value}", is_periodic=True)
+            )
             self._samples.setdefault(name, []).append(value)
-        if len(self._samples.get(_P99_METRIC, ())) % _STATUS_EVERY_S == 1:
+        if len(self._samples.get(_P99_METRIC, ())) % _STATUS_INTERVAL_S == 1:
             self._lines += [
-                ObservedLine(state.at_us * _US_NS, f"trace/{state.node}", _format_status(state))
+                ObservedLine(state.at_us * _NS_PER_US, f"trace/{state.node}", _format_status(state))
                 for state in recent_states(view)
             ]
 
@@ -126,12 +129,12 @@ class LabObserver:
             counts[f"{CLIENTS} requests sent"] = view.ops.invoked - self._sent_before
             counts[f"{CLIENTS} requests ok"] = view.ops.ok - self._succeeded_before
         processes = tuple(
-            ObservedProcess(name, node.process != "down", node.pid, 1, self._silent_us.get(name, 0) / SECOND)
+            ObservedProcess(name, node.process != "down", node.pid, 1, self._longest_gap_us.get(name, 0) / SECOND)
             for name, node in view.nodes.items()
         )
         files = tuple(sorted({f"trace/{name}" for name in view.nodes} | {line.file for line in self._lines}))
         lines = tuple(sorted(self._lines, key=lambda line: line.at_ns))
-        began_ns = self._began_us * _US_NS
+        began_ns = self._began_us * _NS_PER_US
         return BatchObservation(began_ns, 0, lines, processes, dict(sorted(counts.items())), files, began_ns)
 
 

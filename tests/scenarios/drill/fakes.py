@@ -61,10 +61,17 @@ class FakeSession(DrillSession):
 
     def _default_result(self, batch: Batch) -> BatchResult:
         settings = self.driver.settings
-        violations = 10 if batch.struck and settings["fencing"] != "on" else 0
+        violations = 10 if batch.affected and settings["fencing"] != "on" else 0
         now_s = self.journal.now_s()
         return BatchResult(
-            batch.number, batch.struck, now_s, now_s, "FAIL" if violations else "PASS", violations, settings, "/nowhere"
+            batch.number,
+            batch.affected,
+            now_s,
+            now_s,
+            "FAIL" if violations else "PASS",
+            violations,
+            settings,
+            "/nowhere",
         )
 
     async def _wait_for_next_batch(self, until_s: float) -> None:

@@ -30,30 +30,30 @@ def shift() -> FakeSession:
 
 @asynccontextmanager
 async def seated(role: Role) -> AsyncIterator[DrillClient]:
-    seat = await attach_to_drill(THIS, role)
+    role = await attach_to_drill(THIS, role)
     try:
-        yield seat
+        yield role
     finally:
-        if not seat.gone:
-            seat.abort()
-            while await seat.messages.get() is not None:
+        if not role.gone:
+            role.abort()
+            while await role.messages.get() is not None:
                 pass
 
 
-async def heard(seat: DrillClient, *, until: str) -> list[str]:
+async def heard(role: DrillClient, *, until: str) -> list[str]:
     """Return the lines received up to the one that starts with `until`."""
     found: list[str] = []
     async with asyncio.timeout(5):
-        while told := await seat.messages.get():
+        while told := await role.messages.get():
             found.append(told.text)
             if told.text.startswith(until):
                 return found
     raise AssertionError(f"the connection was closed after {found}")
 
 
-async def asked(seat: DrillClient, text: str, answer: str) -> None:
-    seat.send_command(text)
-    await heard(seat, until=answer)
+async def asked(role: DrillClient, text: str, answer: str) -> None:
+    role.send_command(text)
+    await heard(role, until=answer)
 
 
 async def test_only_the_instructor_sees_the_root_cause(shift: FakeSession) -> None:
@@ -72,15 +72,15 @@ async def test_only_the_instructor_sees_the_root_cause(shift: FakeSession) -> No
 
 
 async def test_instructor_can_hint_take_notes_and_hold_the_drill(shift: FakeSession) -> None:
-    async with serve_drill(shift, CARD, PLAN), seated("instructor") as seat:
-        await asked(seat, "hint  who is silent?", "hint sent")
-        await asked(seat, "note slow start", "note saved")
-        await asked(seat, "Wait", "next batch on hold")
-        assert shift.held
-        await asked(seat, "go", "drill resumed")
-        assert not shift.held
-        await asked(seat, "hint", "hint: missing TEXT")
-        await asked(seat, "set fire", "unknown command 'set'")
+    async with serve_drill(shift, CARD, PLAN), seated("instructor") as role:
+        await asked(role, "hint  who is silent?", "hint sent")
+        await asked(role, "note slow start", "note saved")
+        await asked(role, "Wait", "next batch on hold")
+        assert shift.is_held
+        await asked(role, "go", "drill resumed")
+        assert not shift.is_held
+        await asked(role, "hint", "hint: missing TEXT")
+        await asked(role, "set fire", "unknown command 'set'")
     assert [(remark.kind, remark.text) for remark in shift.remarks] == [
         ("hint", "who is silent?"),
         ("note", "slow start"),
@@ -100,54 +100,54 @@ async def test_instructor_injects_a_fault_and_sees_the_result(shift: FakeSession
             lines.append(line)
             return len(lines)
 
-    async with serve_drill(shift, CARD, PLAN), seated("instructor") as seat:
-        await asked(seat, "inject pause payd 3s", "queued for the next batch")
+    async with serve_drill(shift, CARD, PLAN), seated("instructor") as role:
+        await asked(role, "inject pause payd 3s", "queued for the next batch")
         shift.driver._session = cast(Any, Session())
         assert not lines
         shift.driver._enter_phase("running", 1)
         assert lines == ["pause payd 3s"]
         shift.driver._handle_event(CommandResponse(1, True, "pause payd"), baseline=False)
-        await heard(seat, until="injected: pause payd")
-        await asked(seat, "inject crash nobody", "injecting: crash nobody")
+        await heard(role, until="injected: pause payd")
+        await asked(role, "inject crash nobody", "injecting: crash nobody")
         shift.driver._handle_event(CommandResponse(2, False, "nobody has not started"), baseline=False)
-        await heard(seat, until="failed: nobody has not started")
+        await heard(role, until="failed: nobody has not started")
         shift.driver._session = None
     assert lines == ["pause payd 3s", "crash nobody"]
     assert [(remark.kind, remark.text) for remark in shift.remarks] == [("inject", "pause payd 3s")]
-    assert DrillLog(PLAN, (), (), (), 0, 1.0, tuple(shift.remarks)).injected
+    assert DrillLog(PLAN, (), (), (), 0, 1.0, tuple(shift.remarks)).has_injected_fault
 
 
 async def test_detaching_instructor_releases_the_hold(shift: FakeSession) -> None:
     async with serve_drill(shift, CARD, PLAN), seated("observer") as observer:
         async with seated("instructor") as instructor:
             await asked(instructor, "wait", "next batch on hold")
-            assert shift.held
+            assert shift.is_held
         await asked(observer, "go", "observers cannot send commands")  # by then, the drill has noticed
-        assert not shift.held
+        assert not shift.is_held
 
 
 @pytest.mark.parametrize("line", ["hint it is the lock", "wait"])
 async def test_observer_cannot_send_commands(shift: FakeSession, line: str) -> None:
-    async with serve_drill(shift, CARD, PLAN), seated("observer") as seat:
-        await asked(seat, line, "observers cannot send commands")
+    async with serve_drill(shift, CARD, PLAN), seated("observer") as role:
+        await asked(role, line, "observers cannot send commands")
     assert not shift.remarks
-    assert not shift.held
+    assert not shift.is_held
 
 
 @pytest.mark.parametrize("role", ["instructor", "observer"])
 async def test_all_clients_are_notified_at_the_end_and_nothing_is_left(shift: FakeSession, role: Role) -> None:
-    async with serve_drill(shift, CARD, PLAN) as seats, seated(role) as seat:
+    async with serve_drill(shift, CARD, PLAN) as seats, seated(role) as role:
         assert THIS in list_running_drills()
-        await heard(seat, until="service objective")
+        await heard(role, until="service objective")
         seats.end("it is over")
-        await heard(seat, until="it is over")
-        assert await seat.messages.get() is None
+        await heard(role, until="it is over")
+        assert await role.messages.get() is None
     assert THIS not in list_running_drills()
 
 
 async def test_observer_is_notified_when_the_trainee_quits(shift: FakeSession) -> None:
     async with serve_drill(shift, CARD, PLAN):
-        seat = await attach_to_drill(THIS, "observer")
-        await heard(seat, until="service objective")
-    await heard(seat, until="the trainee left")
-    assert await seat.messages.get() is None
+        role = await attach_to_drill(THIS, "observer")
+        await heard(role, until="service objective")
+    await heard(role, until="the trainee left")
+    assert await role.messages.get() is None

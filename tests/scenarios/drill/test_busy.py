@@ -33,5 +33,5 @@ async def test_batch_is_busy_if_most_samples_exceed_the_time_scale(
     samples = count(1)
     drill.required_scale = lambda: pace(next(samples))
     await drill.run()
-    assert {batch.busy for batch in drill.batches} == {busy}
+    assert {batch.host_overloaded for batch in drill.batches} == {busy}
     assert [batch.number for batch in drill.batches][:2] == ([1, 1] if busy else [1, 2])

@@ -24,7 +24,7 @@ from tui.cli import drill_join
 
 CARD = load("stale-lock-holder").card
 PLAN = plan_drill(CARD, 7, 2)
-QUIET = sum(not batch.struck for batch in PLAN.batches)
+QUIET = sum(not batch.affected for batch in PLAN.batches)
 
 
 def interactive_session(backends: dict[str, tuple[str, ...]] | None = None) -> FakeSession:
@@ -54,12 +54,12 @@ def lost(folder: Path, shift: FakeSession) -> None:
 
 def test_only_one_terminal_can_resume(tmp_path: Path) -> None:
     lost(tmp_path, interactive_session())
-    assert (drill_state(tmp_path, 7), drill_state(tmp_path, 8), load_all(tmp_path)) == ("rests", "over", ([], []))
+    assert (drill_state(tmp_path, 7), drill_state(tmp_path, 8), load_all(tmp_path)) == ("resumable", "ended", ([], []))
     assert claim_checkpoint(tmp_path, 8) is None
     (path, _), *others = list_resumable(tmp_path)
     before = claim_checkpoint(tmp_path, None)
     assert before is not None
-    assert (before.blind, before.rest.quiet, others) == (True, {"SlowAnswers": 0.2}, [])
+    assert (before.blind, before.resume_state.alert_baselines, others) == (True, {"SlowAnswers": 0.2}, [])
     before.file.rename(path)  # as seen by another terminal that has just listed it
     path.unlink()
     assert claim_checkpoint(tmp_path, None) is None
@@ -76,11 +76,11 @@ async def test_resume_reruns_the_lost_batch_with_the_same_settings(tmp_path: Pat
     shift.listeners.append(
         lambda text: shift.perform(DrillAction("over")) if text.startswith(f"batch {QUIET + 2}") else None
     )
-    with checkpointing(tmp_path, shift, CARD, blind=True, before=before):
+    with checkpointing(tmp_path, shift, CARD, blind=True, resumed=before):
         log = await shift.run()
     assert shift.driver.ran[0] == QUIET + 2
     assert [batch.number for batch in log.batches] == [*range(1, QUIET + 3)]
-    assert drill_state(tmp_path, 7) == "over"
+    assert drill_state(tmp_path, 7) == "ended"
 
 
 def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
@@ -91,7 +91,7 @@ def test_resolve_is_remembered_after_resuming(tmp_path: Path) -> None:
     for at_s, said in ((0.0, False), (100.0, True)):
         log = replace(before.log, deeds=(*before.log.deeds, ActionRecord(at_s, DrillAction("over"))))
         shift = interactive_session()
-        shift.resume(ClaimedCheckpoint(before.file, log, before.rest, before.blind))
+        shift.resume(ClaimedCheckpoint(before.file, log, before.resume_state, before.blind))
         assert shift.resolve_requested is said
 
 
@@ -101,7 +101,7 @@ def test_unresumed_drill_is_scored_as_far_as_it_went(tmp_path: Path, monkeypatch
     monkeypatch.setattr(history.time, "time", lambda: later_s)
     (drill,), wrong = load_all(tmp_path)
     assert (drill.ended, len(drill.log.batches), wrong) == (False, QUIET + 1, [])
-    assert (claim_checkpoint(tmp_path, None), drill_state(tmp_path, 7)) == (None, "over")
+    assert (claim_checkpoint(tmp_path, None), drill_state(tmp_path, 7)) == (None, "ended")
     found = [find_expired(tmp_path, seed) for seed in (None, 7, 8)]
     assert [one is not None for one in found] == [True, True, False]
 
@@ -115,10 +115,10 @@ def test_resuming_too_late_is_reported(tmp_path: Path, monkeypatch: pytest.Monke
     monkeypatch.setattr(drill_join, "list_invitations", list)
     monkeypatch.setattr(drill_join, "list_running_drills", list)
     with pytest.raises(UsageError, match=r"can no longer be resumed.*10 minutes"):
-        drill_join.find_drill_for_trainee(None, by_hand=True)
+        drill_join.find_drill_for_trainee(None, interactive=True)
     later_s += history.DAY_S
     with pytest.raises(UsageError, match="no instructor is waiting"):
-        drill_join.find_drill_for_trainee(None, by_hand=True)
+        drill_join.find_drill_for_trainee(None, interactive=True)
 
 
 def test_external_server_addresses_are_not_stored(tmp_path: Path) -> None:

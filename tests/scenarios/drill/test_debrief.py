@@ -6,7 +6,14 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load
-from scenarios.drill.debrief import Effect, build_timeline, describe_impact, measure_effects, render_postmortem, why_not
+from scenarios.drill.debrief import (
+    ObservedEffect,
+    build_timeline,
+    describe_impact,
+    explain_wrong_diagnosis,
+    measure_effects,
+    render_postmortem,
+)
 from scenarios.drill.history import FORMAT, SavedDrill
 from scenarios.drill.plan import Release
 from scenarios.drill.scoring import score_drill
@@ -35,7 +42,7 @@ def test_triggering_and_harmless_releases_are_both_listed() -> None:
         {"lock": "raft", "ttl_ms": "900"},
     )
     played = log("..✖✓", (4, "set", "lock=raft"))
-    batches = tuple(replace(batch, toggles=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
+    batches = tuple(replace(batch, settings=toggles) for batch, toggles in zip(played.batches, settings, strict=True))
     plan = replace(played.plan, releases=(Release(1, "ttl_ms=900"),))
     told = [
         (at_s, text) for at_s, text in build_timeline(replace(played, batches=batches, plan=plan)) if "release" in text
@@ -58,7 +65,7 @@ def test_post_mortem_has_the_metrics_and_leaves_the_analysis_blank() -> None:
 
 def test_impact_includes_only_scored_batches() -> None:
     played = log("..✖✖✖")
-    played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], busy=True)))
+    played = replace(played, batches=(*played.batches[:-1], replace(played.batches[-1], host_overloaded=True)))
     assert "- 20 violations in 2 batches." in render_postmortem(
         SavedDrill(FORMAT, 0.0, True, played, score_drill(played, CARD.drill)), CARD
     )
@@ -66,8 +73,8 @@ def test_impact_includes_only_scored_batches() -> None:
 
 def test_a_wrong_answer_is_explained() -> None:
     retry = next(one for one in CARD.drill.diagnosis if one.id == "client_retry")
-    assert why_not(CARD, retry.id) == retry.why_not != ""
-    assert why_not(CARD, "") == ""
+    assert explain_wrong_diagnosis(CARD, retry.id) == retry.why_not != ""
+    assert explain_wrong_diagnosis(CARD, "") == ""
     wrong = log("..✖✖✓✓", (3, "diagnose", retry.text))
     text = render_postmortem(SavedDrill(FORMAT, 0.0, True, wrong, score_drill(wrong, CARD.drill)), CARD)
     assert f"Incorrect diagnosis submitted: {retry.text}. ({retry.why_not})" in text
@@ -76,7 +83,10 @@ def test_a_wrong_answer_is_explained() -> None:
 def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
     """Batches begin every 20 s and last 5; the page comes at 42 s."""
     played = log("..✖✖✓✓", (24, "set", "ttl_ms=2000"), (25, "set", "fencing=on"), (90, "set", "lock=raft"))
-    assert measure_effects(played) == [Effect(("ttl_ms=2000", "fencing=on"), 10, 0), Effect(("lock=raft",), 0, None)]
+    assert measure_effects(played) == [
+        ObservedEffect(("ttl_ms=2000", "fencing=on"), 10, 0),
+        ObservedEffect(("lock=raft",), 0, None),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -96,14 +106,14 @@ def test_effect_of_a_change_is_measured_from_adjacent_batches() -> None:
 def test_throughput_is_shown_when_violations_do_not_reflect_it(
     before: tuple[int | None, float], after: tuple[int | None, float], told: str, helped: bool | None
 ) -> None:
-    one = Effect(("c=1",), before[0], after[0], before[1], after[1])
+    one = ObservedEffect(("c=1",), before[0], after[0], before[1], after[1])
     assert (one.description, one.helped) == (told, helped)
 
 
 def test_delayed_mitigation_is_measured_once_it_takes_effect() -> None:
     """Batches begin every 20 s. A repair that starts at 55 s is finished at 65 s."""
     played = log("..✖✖✓✓", (13, "set", "repair=yes"))
-    crew = replace(played.deeds[0], since_s=65.0)
+    crew = replace(played.deeds[0], delayed_until_s=65.0)
     assert [one.after for one in measure_effects(played)] == [10]
     assert [one.after for one in measure_effects(replace(played, deeds=(crew,)))] == [0]
 

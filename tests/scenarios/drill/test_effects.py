@@ -20,7 +20,7 @@ from scenarios.drill.effects import (
     read,
     save,
 )
-from scenarios.drill.impact import Impact
+from scenarios.drill.rating import Rating
 from scenarios.records import Records
 from scenarios.verdict.metrics import evaluate_metric
 from tests.scenarios.synthetic_runs import run_dir
@@ -33,14 +33,14 @@ FOUND = Effects(FORMAT, "retry-double-charge", 7, UNTOUCHED, (), ("a=1", "b=1"))
 @pytest.mark.parametrize(
     ("violations", "served", "does"),
     [
-        (10, 1.0, Impact.NONE),
-        (7, 1.0, Impact.MITIGATES),
-        (13, 1.0, Impact.WORSENS),
-        (0, 0.1, Impact.WORSENS),
-        (0, 1.0, Impact.FIXES),
+        (10, 1.0, Rating.NONE),
+        (7, 1.0, Rating.MITIGATES),
+        (13, 1.0, Rating.WORSENS),
+        (0, 0.1, Rating.WORSENS),
+        (0, 1.0, Rating.FIXES),
     ],
 )
-def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served: float, does: Impact) -> None:
+def test_effect_of_a_setting_is_derived_from_its_metrics(violations: int, served: float, does: Rating) -> None:
     assert FOUND.classify(Measurement(("c=1",), "FAIL" if violations else "PASS", violations, served)) == does
 
 
@@ -60,7 +60,7 @@ def test_throughput_is_shown_with_the_violations() -> None:
 
 
 def test_setting_that_helps_only_in_combination_is_part_of_the_fix() -> None:
-    assert FOUND.classify(Measurement(("a=1",), "FAIL", 10, 1.0)) == Impact.PART_OF_FIX
+    assert FOUND.classify(Measurement(("a=1",), "FAIL", 10, 1.0)) == Rating.PART_OF_FIX
 
 
 def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
@@ -76,9 +76,9 @@ def test_no_effect_means_no_change_in_impact_throughput_or_fix() -> None:
 
 @pytest.mark.parametrize(
     ("violations", "does"),
-    [(15, Impact.NONE), (12, Impact.NONE), (18, Impact.WORSENS), (9, Impact.NONE), (8, Impact.MITIGATES)],
+    [(15, Rating.NONE), (12, Rating.NONE), (18, Rating.WORSENS), (9, Rating.NONE), (8, Rating.MITIGATES)],
 )
-def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: Impact) -> None:
+def test_random_variation_is_not_attributed_to_a_setting(violations: int, does: Rating) -> None:
     varying = replace(FOUND, untouched=Measurement((), "FAIL", 11, 1.0), again=(14, 15, 12))
     one = Measurement(("c=1",), "FAIL", violations, 1.0)
     assert varying.classify(one) == does

@@ -84,8 +84,8 @@ async def test_killed_runner_loses_its_batch_but_not_the_drill(tmp_path: Path) -
 
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(drill.play())
-        await until(lambda view: view.batches and view.batches[-1].seen.processes)
-        runner = parent_of(parent_of(drill.view.batches[-1].seen.processes[0].pid))
+        await until(lambda view: view.batches and view.batches[-1].observation.processes)
+        runner = parent_of(parent_of(drill.view.batches[-1].observation.processes[0].pid))
         with closing(ProcessWatcher([runner, *below(runner)])) as family:
             os.kill(runner, signal.SIGKILL)
             await family.all_gone()

@@ -27,24 +27,24 @@ def test_plan_is_determined_by_the_seed() -> None:
 @pytest.mark.parametrize("level", LEVELS)
 def test_baseline_batches_precede_affected_ones(level: int) -> None:
     for seed in range(20):
-        struck = [batch.struck for batch in plan(seed=seed, level=level).batches]
-        assert len(struck) == LEVELS[level].batches
+        struck = [batch.affected for batch in plan(seed=seed, level=level).batches]
+        assert len(struck) == LEVELS[level].max_batches
         assert 2 <= struck.index(True) <= 4
         assert all(struck[struck.index(True) :])
 
 
 def test_at_least_one_batch_is_affected() -> None:
-    assert [batch.struck for batch in plan(batches=1).batches].count(True) == 1
+    assert [batch.affected for batch in plan(batches=1).batches].count(True) == 1
 
 
 @pytest.mark.parametrize("slug", exhaustive_except(SLUGS, ["stale-lock-holder", "saga-no-compensation"]))
 def test_answers_are_distinct_and_one_is_right(slug: str) -> None:
     for level, rules in LEVELS.items():
         found = plan(slug, level=level)
-        assert len({*found.answers}) == len(found.answers) == rules.answers
-        assert {found.right, FALSE_ALARM_TEXT} < {*found.answers}
+        assert len({*found.choice_texts}) == len(found.choice_texts) == rules.choice_count
+        assert {found.right, FALSE_ALARM_TEXT} < {*found.choice_texts}
     right = plan(slug).right
-    positions = {plan(slug, seed=seed).answers.index(right) for seed in range(30)}
+    positions = {plan(slug, seed=seed).choice_texts.index(right) for seed in range(30)}
     assert len(positions) > 3, "the position of the right answer is predictable"
 
 
@@ -56,16 +56,16 @@ def test_releases_before_the_page_change_harmless_settings(slug: str, level: int
     for seed in range(20):
         found = plan_incident_drill(card, CARDS, seed, level, harmless=harmless)
         assert plan_incident_drill(card, CARDS, seed, level, harmless=[*reversed(harmless)]) == found
-        quiet = sum(not batch.struck for batch in found.batches)
+        quiet = sum(not batch.affected for batch in found.batches)
         assert {release.setting for release in found.releases} <= {*harmless}
         assert (
             len({release.setting.partition("=")[0] for release in found.releases})
             == len(found.releases)
-            == LEVELS[level].releases
+            == LEVELS[level].max_releases
         )
         first = quiet + 1 if card.drill.before == "cured" else 2
         assert all(first <= release.batch <= quiet + 1 for release in found.releases)
-        assert plan_incident_drill(card, CARDS, seed, level).answers == found.answers
+        assert plan_incident_drill(card, CARDS, seed, level).choice_texts == found.choice_texts
 
 
 def test_release_applies_from_its_batch_until_the_trainee_overrides_it() -> None:

@@ -67,7 +67,7 @@ def test_records_show_drill_time_even_before_the_workload_starts(tmp_path: Path)
     )
     for phases in ([], [{"phase": "servers", "mono_ns": 29_538 * S}]):
         write_lines(root / "phases.jsonl", phases)
-        seen = replace(observe_run(root, CARD), opened_s=60.0)
+        seen = replace(observe_run(root, CARD), setup_s=60.0)
         assert (seen.began_ns, seen.lines[0].text) == (0, "charged")
         assert look("log payd", seen)[0].split()[0] == ("61.00" if phases else "60.00")
 
@@ -115,7 +115,7 @@ def test_changes_are_listed() -> None:
 
 def test_answers_and_settings_are_listed_and_actions_are_not_handled() -> None:
     assert [line.split(maxsplit=1) for line in look("answers", None)] == [
-        [letter, answer] for letter, answer in zip("ABCDEFGH", PLAN.answers, strict=True)
+        [letter, answer] for letter, answer in zip("ABCDEFGH", PLAN.choice_texts, strict=True)
     ]
     assert len(look("settings", None)) == len(CARD.toggle)
     assert run_query("take", CARD, PLAN, {}, None) is None

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from scenarios.catalog import load
 from scenarios.drill.actions import DrillAction
-from scenarios.drill.console import COMPARISON
+from scenarios.drill.console import COMPARISON_NOTICE
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.scoring import BatchResult
 from scenarios.records.outcome import AlertFired
@@ -22,7 +22,7 @@ UNTOUCHED = CARD.variant_settings("broken")
 def paged(verdicts: str) -> FakeSession:
     """Return a paged session with affected batches and no actions."""
     shift = FakeSession(CARD, PLAN)
-    shift.journal.batches = [replace(batch, toggles=UNTOUCHED) for batch in log(verdicts).batches]
+    shift.journal.batches = [replace(batch, settings=UNTOUCHED) for batch in log(verdicts).batches]
     shift.journal.page(AlertFired("PaidMoreThanOnce", 0.0, 10, ""))
     return shift
 
@@ -47,10 +47,10 @@ def test_pending_extra_batch_is_announced() -> None:
     shift.journal.running = True
     for changed, told in (
         (False, "pending: the running batch must also be clean"),
-        (True, f"pending: the running batch must also be clean; {COMPARISON}"),
+        (True, f"pending: the running batch must also be clean; {COMPARISON_NOTICE}"),
     ):
         if changed:
-            shift.batches[2] = replace(shift.batches[2], toggles=UNTOUCHED | {"fencing": "on"})
+            shift.batches[2] = replace(shift.batches[2], settings=UNTOUCHED | {"fencing": "on"})
         shift.perform(DrillAction("over"))
         assert (shift.needs_comparison, shift.actions[-1].effect) == (changed, told)
 
@@ -58,7 +58,7 @@ def test_pending_extra_batch_is_announced() -> None:
 @pytest.mark.parametrize(("declared", "played"), [(False, 2), (True, 1)])
 async def test_last_batch_is_not_rerun_needlessly(declared: bool, played: int) -> None:
     shift = FakeSession(CARD, PLAN)
-    shift.driver.result = lambda batch: BatchResult(batch.number, batch.struck, 200.0, 220.0, "ERROR", 0, {}, "")
+    shift.driver.result = lambda batch: BatchResult(batch.number, batch.affected, 200.0, 220.0, "ERROR", 0, {}, "")
     shift.journal.batches = [*log("..✖✓✓").batches]
     shift.console.resolve_requested = declared
     await shift._run_batch(PLAN.batches[-1])

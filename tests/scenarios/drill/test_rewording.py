@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from scenarios.catalog import load, load_specs
 from scenarios.drill import history, plan
 from scenarios.drill.actions import InvalidAction, parse_action, parse_drill_script
-from scenarios.drill.debrief import why_not
+from scenarios.drill.debrief import explain_wrong_diagnosis
 from scenarios.drill.factory import plan_drill
 from scenarios.drill.lab import faults
 from scenarios.drill.plan import Choice
@@ -38,7 +38,11 @@ def reworded_drill(slug, seed, level, monkeypatch):
             reworded_card(slug), [reworded_card(card.slug) for card in load_specs()], seed, level
         )
     for name, kind in list(faults.KINDS.items()):
-        monkeypatch.setitem(faults.KINDS, name, replace(kind, one=scramble(kind.one), many=scramble(kind.many)))
+        monkeypatch.setitem(
+            faults.KINDS,
+            name,
+            replace(kind, singular_text=scramble(kind.singular_text), plural_text=scramble(kind.plural_text)),
+        )
     return faults.build_spec(seed), faults.plan_lab_drill(seed, level)
 
 
@@ -59,15 +63,15 @@ def without_answer(score):
 @pytest.mark.parametrize("released", RELEASED, ids=lambda released: f"{released['slug']}-{released['seed']}")
 def test_released_script_selects_the_same_answer_after_rewording(released, monkeypatch):
     card, drill = reworded_drill(released["slug"], released["seed"], released["level"], monkeypatch)
-    assert not set(drill.answers) & set(released["answers"])
-    assert drill.choices[released["right"]].id == drill.right_id
+    assert not set(drill.choice_texts) & set(released["answers"])
+    assert drill.choices[released["right"]].id == drill.root_cause_id
     for letter, words, choice in zip("ABCDEFGH", released["answers"], drill.choices, strict=False):
         unambiguous = [
             part for part in (words, words[1:-1]) if sum(part in answer for answer in released["answers"]) == 1
         ]
         lines = [f"diagnose {selection}" for selection in (letter, choice.id, *unambiguous)]
         assert words in choice.formerly
-        assert [deed.answer_id for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices)] == [
+        assert [deed.root_cause_id for deed in parse_drill_script("\n".join(lines), "script", card, drill.choices)] == [
             choice.id
         ] * len(lines)
 
@@ -75,10 +79,10 @@ def test_released_script_selects_the_same_answer_after_rewording(released, monke
 def test_script_prefers_former_wording_and_console_prefers_current_text():
     card = load(SLUG).card
     choices = (Choice("pause", "process pause", ("a slow holder",)), Choice("disk", "slow disk", ("a full disk",)))
-    assert parse_drill_script("diagnose slow", "script", card, choices)[0].answer_id == "pause"
-    assert parse_action("diagnose slow", card, choices).answer_id == "disk"
-    assert parse_drill_script("diagnose process", "script", card, choices)[0].answer_id == "pause"
-    assert parse_action("diagnose holder", card, choices).answer_id == "pause"
+    assert parse_drill_script("diagnose slow", "script", card, choices)[0].root_cause_id == "pause"
+    assert parse_action("diagnose slow", card, choices).root_cause_id == "disk"
+    assert parse_drill_script("diagnose process", "script", card, choices)[0].root_cause_id == "pause"
+    assert parse_action("diagnose holder", card, choices).root_cause_id == "pause"
 
 
 def test_ambiguous_words_at_the_console_are_not_resolved_by_a_former_wording():
@@ -117,7 +121,7 @@ def test_diagnosis_is_scored_by_id_even_if_all_answers_read_alike(answer, points
 @pytest.mark.parametrize("stored", ["client_retry", "the client retried after a time-out"])
 def test_wrong_answer_is_still_explained_after_rewording(stored):
     reason = next(one.why_not for one in load(SLUG).card.drill.diagnosis if one.id == "client_retry")
-    assert why_not(reworded_card(SLUG), stored) == scramble(reason) != ""
+    assert explain_wrong_diagnosis(reworded_card(SLUG), stored) == scramble(reason) != ""
 
 
 @pytest.mark.parametrize(
@@ -141,8 +145,8 @@ def test_spec_with_right_and_wrong_keys_is_playable():
     }
     card = card_from(spec)
     drill = plan_drill(card, 7, 1)
-    assert parse_action("diagnose paused", card, drill.choices).answer_id == drill.right_id
+    assert parse_action("diagnose paused", card, drill.choices).root_cause_id == drill.root_cause_id
     wrong = [
-        parse_action(f"diagnose {words}", card, drill.choices).answer_id for words in ("retry", "failover", "luck")
+        parse_action(f"diagnose {words}", card, drill.choices).root_cause_id for words in ("retry", "failover", "luck")
     ]
-    assert [why_not(card, answer) for answer in wrong] == ["one worker", "no change of role", ""]
+    assert [explain_wrong_diagnosis(card, answer) for answer in wrong] == ["one worker", "no change of role", ""]

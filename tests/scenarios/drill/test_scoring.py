@@ -45,7 +45,7 @@ def log(verdicts: str, *deeds: tuple[float, str, str], page_s: float = 42.0) -> 
         "right",
     )
     alerts = (AlertFired("PaidMoreThanOnce", page_s, 10, ""),) if set(verdicts) & set(counts) else ()
-    return DrillLog(plan, batches, done, alerts, untouched=10)
+    return DrillLog(plan, batches, done, alerts, unmitigated_violations=10)
 
 
 CURE = ((6, "take", ""), (12, "pin", "history/w1"), (15, "diagnose", "right"), (25, "set", "fencing=on"))
@@ -57,8 +57,8 @@ def score(verdicts: str, *deeds: tuple[float, str, str]) -> Score:
 
 def test_no_action_scores_zero() -> None:
     found = score("..✖✖✖✖✖✖")
-    assert (found.total, found.harm.share, found.recovered, found.right) == (0, 1.0, False, False)
-    assert (found.harm.count, found.times.recover) == (60, None)
+    assert (found.total, found.impact.preventable_share, found.recovered, found.right) == (0, 1.0, False, False)
+    assert (found.impact.violations, found.times.recover_s) == (60, None)
 
 
 def test_drill_ending_before_any_preventable_impact_gets_no_prevention_points() -> None:
@@ -68,23 +68,28 @@ def test_drill_ending_before_any_preventable_impact_gets_no_prevention_points() 
 def test_quick_fix_with_the_right_diagnosis_gets_full_marks() -> None:
     found = score("..✖✖✓✓", *CURE)
     assert found.parts == {"harm": 45, "recovered": 25, "diagnosis": 15, "evidence": 10, "taken": 5}
-    assert (found.times.page, found.times.take, found.times.diagnose, found.times.recover) == (42.0, 6, 9, 25)
+    assert (found.times.page_s, found.times.acknowledge_s, found.times.diagnose_s, found.times.recover_s) == (
+        42.0,
+        6,
+        9,
+        25,
+    )
 
 
 def test_unpreventable_impact_is_not_counted() -> None:
     """The batch after the page began before the trainee could react."""
-    assert score("..✖✖✓✓").harm.share == 0
-    assert score("..✖✖✖✓✓").harm.share == pytest.approx(1 / 3, abs=0.001)
+    assert score("..✖✖✓✓").impact.preventable_share == 0
+    assert score("..✖✖✖✓✓").impact.preventable_share == pytest.approx(1 / 3, abs=0.001)
 
 
 def test_making_it_worse_counts_at_most_double() -> None:
-    assert score("..✖✖2222").harm.share == 2
+    assert score("..✖✖2222").impact.preventable_share == 2
     assert score("..✖✖2222", *CURE[:1]).total == 5
 
 
 def test_fix_during_a_batch_counts_from_that_moment() -> None:
-    assert score("..✖✖✓✓", (41, "set", "fencing=on")).times.recover == 41
-    assert score("..✖✖✓✓", (70, "set", "ttl_ms=2000")).times.recover == 38, "it was over before"
+    assert score("..✖✖✓✓", (41, "set", "fencing=on")).times.recover_s == 41
+    assert score("..✖✖✓✓", (70, "set", "ttl_ms=2000")).times.recover_s == 38, "it was over before"
 
 
 def test_one_clean_batch_is_not_a_recovery() -> None:
@@ -108,20 +113,20 @@ def test_twice_the_target_time_scores_half() -> None:
 
 
 def test_overloaded_batches_are_ignored_and_too_many_give_no_score() -> None:
-    assert score("..✖!✖✓✓", *CURE).unscored == ""
-    assert "3 of 8 batches" in score("..✖!!!✓✓", *CURE).unscored
-    assert "2 of 6 batches" in score("....!!").unscored
+    assert score("..✖!✖✓✓", *CURE).unscored_reason == ""
+    assert "3 of 8 batches" in score("..✖!!!✓✓", *CURE).unscored_reason
+    assert "2 of 6 batches" in score("....!!").unscored_reason
 
 
 def test_overloaded_batch_is_ignored_whatever_its_verdict() -> None:
     played = log("..✖✖✓✓", *CURE)
-    busy = tuple(replace(batch, busy=batch.number in (2, 3, 4)) for batch in played.batches)
-    assert "3 of 6 batches" in score_drill(replace(played, batches=busy), DRILL).unscored
+    busy = tuple(replace(batch, host_overloaded=batch.number in (2, 3, 4)) for batch in played.batches)
+    assert "3 of 6 batches" in score_drill(replace(played, batches=busy), DRILL).unscored_reason
     assert describe_batch(busy[3]) == "not scored (host overloaded)"
 
 
 def test_drill_without_an_incident_has_no_score() -> None:
-    assert score("..").unscored == "the drill ended before the incident started"
+    assert score("..").unscored_reason == "the drill ended before the incident started"
 
 
 def test_vacuous_batch_with_violations_is_not_clean() -> None:
@@ -141,7 +146,7 @@ def test_stopping_the_workload_is_not_a_fix() -> None:
     assert [batch.no_impact for batch in stopped.batches[4:]] == [True, True]
     assert score_drill(cured, DRILL).recovered
     found = score_drill(stopped, DRILL)
-    assert (found.recovered, found.harm.share) == (False, 0.8)
+    assert (found.recovered, found.impact.preventable_share) == (False, 0.8)
     assert describe_batch(stopped.batches[-1]) == "no violations, but only 20% of requests served"
 
 
@@ -157,7 +162,7 @@ def test_stopping_the_workload_before_the_fault_prevents_nothing() -> None:
         stopped, batches=(*stopped.batches[:2], *(replace(batch, served=0.3) for batch in stopped.batches[2:]))
     )
     found = score_drill(stopped, DRILL)
-    assert (found.harm.share, found.recovered, found.total) == (0.7, False, 14)
+    assert (found.impact.preventable_share, found.recovered, found.total) == (0.7, False, 14)
 
 
 @pytest.mark.parametrize("card", [card for card in load_specs() if card.drill.shown_by], ids=lambda card: card.slug)

@@ -6,17 +6,17 @@ import pytest
 
 from cluster.core.errors import UsageError
 from scenarios.catalog import load_specs
-from scenarios.drill.selection import SEEDS, filter_by_family, pick_incident, seed_for
+from scenarios.drill.selection import SEED_COUNT, filter_by_family, pick_incident, seed_for
 
 CARDS = load_specs()
 
 
-@pytest.mark.parametrize("first", [1, 7, SEEDS - 1])
+@pytest.mark.parametrize("first", [1, 7, SEED_COUNT - 1])
 def test_every_incident_is_selected_by_some_seed(first: int) -> None:
     for card in CARDS:
         seed = seed_for(card.slug, CARDS, first)
         assert pick_incident(CARDS, seed) is card
-        assert 0 <= seed < SEEDS
+        assert 0 <= seed < SEED_COUNT
 
 
 def test_family_is_matched_by_a_word_of_its_name() -> None:

@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(600)]
 SLUG = "stale-lock-holder"
 # A seed with only two baseline batches, which take as long as the others.
 SEED = next(
-    seed for seed in range(100) if plan_incident_drill(load(SLUG).card, load_specs(), seed, 2).batches[2].struck
+    seed for seed in range(100) if plan_incident_drill(load(SLUG).card, load_specs(), seed, 2).batches[2].affected
 )
 OPTIONS = ("--seed", str(SEED), "--scale", "0.5", "--json")
 

@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from scenarios.catalog import load
-from scenarios.drill.history import DAY_S, FORMAT, OPEN_NAME, Checkpoint, ResumeState, SavedDrill, save, write
+from scenarios.drill.history import CHECKPOINT_NAME, DAY_S, FORMAT, Checkpoint, ResumeState, SavedDrill, save, write
 from scenarios.drill.scoring import Remark, score_drill
 from tests.scenarios.drill.test_history import drill
 from tests.scenarios.drill.test_scoring import log
@@ -110,8 +110,8 @@ def test_comparison_groups_drills_by_seed(tmp_path: Path, capsys: pytest.Capture
 def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     unfinished = replace(ago(0, well=False), ended=False)
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
-    write(home / OPEN_NAME.format(stamp="20261223-120000", pid=gone), unfinished)
-    write(home / OPEN_NAME.format(stamp="20261223-120001", pid=os.getpid()), unfinished)
+    write(home / CHECKPOINT_NAME.format(stamp="20261223-120000", pid=gone), unfinished)
+    write(home / CHECKPOINT_NAME.format(stamp="20261223-120001", pid=os.getpid()), unfinished)
     run(["drills"])
     _, row, how = capsys.readouterr().out.splitlines()
     assert row.endswith("  interrupted")
@@ -123,8 +123,8 @@ def test_interrupted_drill_is_listed_and_running_drill_is_not(home: Path, capsys
 def test_resumable_drill_is_listed_without_its_incident(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     gone = next(pid for pid in range(99_999, 1, -1) if not Path(f"/proc/{pid}").exists())
     had = ago(0, well=False)
-    lost = Checkpoint(FORMAT, had.at_s, True, had.log, had.score, ended=False, rest=ResumeState(1.0, {}))
-    write(home / OPEN_NAME.format(stamp="20261223-120000", pid=gone), lost)
+    lost = Checkpoint(FORMAT, had.at_s, True, had.log, had.score, ended=False, resume_state=ResumeState(1.0, {}))
+    write(home / CHECKPOINT_NAME.format(stamp="20261223-120000", pid=gone), lost)
     run(["drills"])
     told = capsys.readouterr().out
     assert "`faultline drill --join`" in told
@@ -133,7 +133,7 @@ def test_resumable_drill_is_listed_without_its_incident(home: Path, capsys: pyte
 
 def test_unscored_drill_does_not_make_an_incident_due(home: Path, capsys: pytest.CaptureFixture[str]) -> None:
     busy = ago(3, well=False)
-    save(home, replace(busy, score=replace(busy.score, unscored="the machine was too busy")))
+    save(home, replace(busy, score=replace(busy.score, unscored_reason="the machine was too busy")))
     run(["drills", "--due"])
     assert "your first drill" in capsys.readouterr().out
 

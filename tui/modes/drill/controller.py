@@ -1,7 +1,7 @@
 """Key handling for the on-call console, its dialogs and the debrief.
 
 Invariants:
-- Every action is submitted as a `drill --lines` command, so keys, `:` and scripts share one grammar.
+- Every action is submitted as a text command, so keys, the `:` prompt and scripts share one grammar.
 - The screen shows the effect of an action only after the drill has reported it.
 """
 
@@ -14,15 +14,15 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from cluster.core.errors import UsageError
-from scenarios.drill.actions import command_name
+from scenarios.drill.actions import Verb, command_name
 from scenarios.drill.queries import split_command
-from tui.modes.drill.copy_text import text_of_drill_row
+from tui.modes.drill.copy_text import selected_text
 from tui.modes.drill.panes import alerts, changes, log, metrics, mitigations, processes, root_cause, score, timeline
 from tui.modes.drill.panes.dialog import LETTERS
-from tui.modes.drill.panes.marks import is_log_filtered, selected_name_index
+from tui.modes.drill.panes.rendering import is_log_filtered, selected_name_index
 from tui.modes.drill.reducer import clear_stale_selection, sync_with_drill
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import CHANGES_PANE, LOG_PANE, PROCESSES_PANE, DrillView
+from tui.modes.drill.state import Dialog, DrillState
+from tui.modes.drill.view import CHANGES_PANE, LOG_PANE, PROCESSES_PANE, BatchState, DrillView
 from tui.shell import reducer as r
 from tui.shell.action import Action
 from tui.shell.controller import APP_NAME, Context, Controller, QuitNotice
@@ -35,25 +35,25 @@ SUMMARY_HINT = "Summarize the incident in one sentence. enter saves, esc cancels
 ALL_LINES = 1_000_000_000  # more than any pane has
 # Text panes, which scroll instead of having a selected row.
 SCROLLING_PANES = {
-    "page": alerts.rows,
-    "happened": timeline.rows,
-    "points": score.rows,
-    "lesson": root_cause.rows,
+    "alerts": alerts.rows,
+    "debrief_timeline": timeline.rows,
+    "score": score.rows,
+    "root_cause": root_cause.rows,
     "mitigations": mitigations.rows,
 }
 
 
 class Drill(Protocol):
-    """The drill that the controller drives (see `tui.modes.drill.run`)."""
+    """The drill that the controller drives. `tui.modes.drill.run.DrillRun` implements and documents the methods."""
 
     view: DrillView
     changed: Callable[[DrillView], None]  # called after every change of `view`
 
     async def play(self) -> None: ...
-    async def read(self, batch: int) -> None: ...
-    def give(self, line: str) -> str: ...
-    def offers(self, text: str) -> tuple[str, ...]: ...
-    def explained(self, text: str) -> tuple[str, ...]: ...
+    async def load_batch(self, batch: int) -> None: ...
+    def execute(self, line: str) -> str: ...
+    def complete(self, text: str) -> tuple[str, ...]: ...
+    def explain(self, text: str) -> tuple[str, ...]: ...
     def write_post_mortem(self) -> str: ...
 
 
@@ -67,44 +67,44 @@ class DrillController(Controller):
         self._drill = drill
         drill.changed = self._on_view_changed
         self._requested_batch = 0  # number of the older batch whose log was last requested
-        self._line = CommandLine(
+        self._command_line = CommandLine(
             store,
             dashboard,
             "drill:",
             label=lambda: ":",
-            offers=drill.offers,
-            explained=lambda text: hints(*drill.explained(text)),
+            offers=drill.complete,
+            explained=lambda text: hints(*drill.explain(text)),
             give=self._execute_typed_line,
         )
         self.prompts = {
-            "drill:": self._line.answer,
-            "words:": self._on_summary_key,
-            "account:": self._on_resolve_summary_key,
+            "drill:": self._command_line.answer,
+            "summary:": self._on_summary_key,
+            "resolve-summary:": self._on_resolve_summary_key,
         }
         self._handlers: dict[str, Callable[[], None]] = {
-            "take": self._acknowledge,
+            "acknowledge": self._acknowledge,
             "diagnose": partial(self._open_dialog, "diagnose"),
-            "act": partial(self._open_dialog, "act"),
+            "mitigate": partial(self._open_dialog, "mitigate"),
             "hint": partial(self._open_dialog, "hint"),
-            "over": partial(self._open_dialog, "over"),
+            "resolve": partial(self._open_dialog, "resolve"),
             "search": self._search,
             "pin-line": self._pin,
             "restart-process": self._restart,
             "follow": self._follow,
             "first-line": lambda: self.move(-ALL_LINES),
-            "batch-back": partial(self._show_other_batch, -1),
-            "batch-on": partial(self._show_other_batch, 1),
-            "drill-command": self._line.open,
-            "answer": self._submit_dialog,
-            "set-and-stay": lambda: self._submit_dialog(stay=True) if self._state.asks == "act" else None,
-            "value-back": partial(self._cycle_value, -1),
-            "value-on": partial(self._cycle_value, 1),
-            "words": lambda: store.act(
-                r.PromptOpened(Prompt("words:", "Summary:", self._view.words, hints(SUMMARY_HINT)))
+            "previous-batch": partial(self._show_other_batch, -1),
+            "next-batch": partial(self._show_other_batch, 1),
+            "drill-command": self._command_line.open,
+            "submit-dialog": self._submit_dialog,
+            "apply-and-stay": lambda: self._submit_dialog(stay=True) if self._state.dialog == "mitigate" else None,
+            "previous-value": partial(self._cycle_value, -1),
+            "next-value": partial(self._cycle_value, 1),
+            "write-summary": lambda: store.act(
+                r.PromptOpened(Prompt("summary:", "Summary:", self._view.summary, hints(SUMMARY_HINT)))
             ),
-            "close-question": self._close_dialog,
+            "close-dialog": self._close_dialog,
             "post-mortem": self._write_post_mortem,
-            "drill-again": self.enter,
+            "repeat-drill": self.enter,
         }
 
     @property
@@ -119,7 +119,7 @@ class DrillController(Controller):
         return sync_with_drill(clear_stale_selection(before, ui), self._view)
 
     def row_text(self) -> str:
-        return text_of_drill_row(self._view, self._store.ui)
+        return selected_text(self._view, self._store.ui)
 
     def title(self) -> str:
         """Return a title that reveals nothing that the trainee has to find out."""
@@ -130,27 +130,27 @@ class DrillController(Controller):
 
     def _on_view_changed(self, view: DrillView) -> None:
         """Publish a new view, ring the bell for an unacknowledged page, and load the selected batch's log if needed."""
-        if len(view.pages) > len(self._view.pages) and view.taken_s is None:
+        if len(view.pages) > len(self._view.pages) and view.acknowledged_s is None:
             self._dashboard.bell()
         self._store.publish(view)
         batch = view.shown_batch(self._state.batch) if self._state.batch else None
         if (
             batch is not None
-            and batch.state != "work"
-            and not batch.seen.lines
+            and batch.state != BatchState.RUNNING
+            and not batch.observation.lines
             and self._requested_batch != batch.number
         ):
             self._requested_batch = batch.number
-            self._dashboard.begin(self._drill.read(batch.number), "read")
+            self._dashboard.begin(self._drill.load_batch(batch.number), "read")
 
     def enter(self) -> None:
         """Start a drill."""
         self._dashboard.begin(self._drill.play(), "drill")
 
     def do(self, action: Action, key: str = "") -> None:
-        if action.name != "letter":
+        if action.name != "select-root-cause":
             self._handlers[action.name]()
-        elif self._state.asks == "diagnose" and key:
+        elif self._state.dialog == "diagnose" and key:
             self._select_option(LETTERS.index(key[-1].upper()))
 
     def _update_state(self, **fields: object) -> None:
@@ -159,21 +159,21 @@ class DrillController(Controller):
     def _execute_line(self, line: str) -> bool:
         """Submit a command and show its result. Return whether it was accepted."""
         try:
-            effect = self._drill.give(line)
+            effect = self._drill.execute(line)
         except UsageError as error:
             self._dashboard.say(str(error), bad=True)
             return False
         verb, argument = split_command(line)
-        if verb == "hint":
-            self._dashboard.say(f"hint shown in the ALERTS pane (−{self._view.hint_costs} points)")
-        elif verb == "diagnose":
+        if verb == Verb.HINT:
+            self._dashboard.say(f"hint shown in the ALERTS pane (−{self._view.hint_cost} points)")
+        elif verb == Verb.DIAGNOSE:
             self._dashboard.say("diagnosis submitted; you can change it at any time")
         elif effect:
             self._dashboard.say(f"{' '.join(filter(None, (command_name(verb), argument)))}: {effect}")
         return True
 
     def _acknowledge(self) -> None:
-        self._execute_line("take")
+        self._execute_line("ack")
 
     # ---- panes ------------------------------------------------------------------------------------------------------
 
@@ -181,31 +181,31 @@ class DrillController(Controller):
         """Move the selection in the open dialog or the focused pane, or scroll a text pane."""
         store = self._store
         state = self._state
-        if state.asks:
-            self._select_option(state.chosen + by)
+        if state.dialog:
+            self._select_option(state.dialog_index + by)
         elif self._dashboard.pane() in SCROLLING_PANES:
             self._scroll(by)
         elif self._dashboard.pane() == "log":
             count = len(log.lines(self._view, store.ui))
             index = max(0, log.selected_index(self._view, store.ui) + by)
             self._keep_current_batch()
-            self._update_state(row=-1 if index >= count - 1 else index)
-        elif names := self._names():
-            at = (
+            self._update_state(log_index=-1 if index >= count - 1 else index)
+        elif names := self._row_names():
+            selected = (
                 changes.selected_index(self._view, store.ui)
                 if self._dashboard.pane() == "changes"
                 else selected_name_index(store.ui, names)
             )
-            self._update_state(name=names[min(max(0, at + by), len(names) - 1)])
+            self._update_state(selected_name=names[min(max(0, selected + by), len(names) - 1)])
 
     def _scroll(self, by: int) -> None:
         """Scroll the focused pane, stopping at the end so that scrolling back takes effect at once."""
         view = self._view
         ui = self._store.ui
         name = self._dashboard.pane()
-        for room in self._dashboard.row_panes(name):
-            lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), room.cells, ALL_LINES)
-            self._store.act(r.Scrolled(min(by, max(0, len(lines) - room.lines_free) - ui.scroll)))
+        for row_pane in self._dashboard.row_panes(name):
+            lines = SCROLLING_PANES[name](view, replace(ui, scroll=0), row_pane.cells, ALL_LINES)
+            self._store.act(r.Scrolled(min(by, max(0, len(lines) - row_pane.lines_free) - ui.scroll)))
 
     def to_newest(self) -> None:
         """Select the last row. In the log of the newest batch, also resume following new lines."""
@@ -214,12 +214,12 @@ class DrillController(Controller):
         if self._dashboard.pane() == "log" and newest and self._state.batch == newest[0].number:
             self._update_state(batch=0)
 
-    def _names(self) -> list[str]:
+    def _row_names(self) -> list[str]:
         """Return the names of the selectable rows in the focused pane."""
         view = self._view
         ui = self._store.ui
         match self._dashboard.pane():
-            case "figures":
+            case "batch_metrics":
                 return [metric.name for metric in metrics.sorted_metrics(view)]
             case "processes":
                 return [process.name for process in processes.processes(view, ui)]
@@ -239,10 +239,10 @@ class DrillController(Controller):
             return False
         if is_log_filtered(self._store.ui) and self._dashboard.pane() != "processes":
             self._store.act(r.FilterChanged(""))
-            self._update_state(process="", row=-1)
+            self._update_state(process_filter="", log_index=-1)
             return True
         if self._state.batch:
-            self._update_state(batch=0, row=-1)
+            self._update_state(batch=0, log_index=-1)
             return True
         return False
 
@@ -254,23 +254,23 @@ class DrillController(Controller):
             return
         index = min(max(0, numbers.index(shown.number) + by), len(numbers) - 1)
         newest = index == len(numbers) - 1
-        self._update_state(batch=0 if newest and by > 0 else numbers[index], row=-1)
+        self._update_state(batch=0 if newest and by > 0 else numbers[index], log_index=-1)
         if not newest:
-            self._dashboard.begin(self._drill.read(numbers[index]), "read")
+            self._dashboard.begin(self._drill.load_batch(numbers[index]), "read")
 
     def _show_log(self, text: str = "", process: str = "") -> None:
         self._store.act(r.PaneChosen(self._dashboard.panes(), to=LOG_PANE))
         self._store.act(r.FilterChanged(text))
-        self._update_state(process=process, row=-1)
+        self._update_state(process_filter=process, log_index=-1)
 
     def _follow(self) -> None:
         """Filter the log by the selected metric or process, or by an ID in the selected log line."""
         view = self._view
         ui = self._store.ui
-        names = self._names()
+        names = self._row_names()
         self._keep_current_batch()
         match self._dashboard.pane():
-            case "figures" if names:
+            case "batch_metrics" if names:
                 self._show_log(names[selected_name_index(ui, names)])
             case "processes" if names:
                 self._show_log(process=names[selected_name_index(ui, names)])
@@ -303,69 +303,72 @@ class DrillController(Controller):
         if self._store.ui.pane != PROCESSES_PANE:
             self._store.act(r.PaneChosen(self._dashboard.panes(), to=PROCESSES_PANE))
             self._dashboard.say("select a process with ↑ ↓, then press r to restart it")
-        elif names := self._names():
+        elif names := self._row_names():
             self._execute_line(f"restart {names[selected_name_index(self._store.ui, names)]}")
 
     # ---- dialogs ----------------------------------------------------------------------------------------------------
 
-    def _open_dialog(self, dialog: str) -> None:
-        """Open the "diagnose", "act" (mitigate), "hint" or "over" (resolve) dialog."""
+    def _open_dialog(self, dialog: Dialog) -> None:
+        """Open a dialog, and remember the focused pane so that closing the dialog can restore it."""
         view = self._view
         pane = self._store.ui.pane
-        if dialog in ("hint", "over") and not view.pages:
+        if dialog in ("hint", "resolve") and not view.pages:
             self._dashboard.say("you have not been paged yet")
             return
-        chosen = (view.diagnosed or 0) if dialog == "diagnose" else 0
+        index = (view.diagnosis_index or 0) if dialog == "diagnose" else 0
         self._store.act(r.PaneChosen(1, to=1))
-        self._update_state(asks=dialog, pane=pane)
-        self._select_option(chosen)
+        self._update_state(dialog=dialog, previous_pane=pane)
+        self._select_option(index)
 
     def _select_option(self, index: int) -> None:
         """Select a line of the open dialog. For a setting, preselect its current value."""
         view = self._view
-        dialog = self._state.asks
-        count = {"diagnose": len(view.answers), "act": len(view.levers)}.get(dialog, 1)
+        dialog = self._state.dialog
+        count = {"diagnose": len(view.root_causes), "mitigate": len(view.settings)}.get(dialog, 1)
         index = min(max(0, index), max(0, count - 1))
-        self._update_state(chosen=index, value=view.levers[index].now if dialog == "act" and view.levers else "")
+        self._update_state(
+            dialog_index=index,
+            dialog_value=view.settings[index].current if dialog == "mitigate" and view.settings else "",
+        )
 
     def _cycle_value(self, by: int) -> None:
-        settings = self._view.levers
-        if self._state.asks == "act" and settings:
-            values = settings[self._state.chosen].values
-            index = values.index(self._state.value) if self._state.value in values else 0
-            self._update_state(value=values[(index + by) % len(values)])
+        settings = self._view.settings
+        if self._state.dialog == "mitigate" and settings:
+            values = settings[self._state.dialog_index].values
+            index = values.index(self._state.dialog_value) if self._state.dialog_value in values else 0
+            self._update_state(dialog_value=values[(index + by) % len(values)])
 
     def _submit_dialog(self, *, stay: bool = False) -> None:
         """Submit the dialog's selection, and close the dialog unless `stay` is set."""
         view = self._view
         state = self._state
-        match state.asks:
-            case "diagnose" if view.answers:
-                line = f"diagnose {LETTERS[state.chosen]}"
-            case "act" if view.levers:
-                setting = view.levers[state.chosen]
-                if state.value == setting.now:
-                    self._dashboard.say(f"{setting.name} is already {setting.now}; select another value with ← →")
+        match state.dialog:
+            case "diagnose" if view.root_causes:
+                line = f"diagnose {LETTERS[state.dialog_index]}"
+            case "mitigate" if view.settings:
+                setting = view.settings[state.dialog_index]
+                if state.dialog_value == setting.current:
+                    self._dashboard.say(f"{setting.name} is already {setting.current}; select another value with ← →")
                     return
-                line = f"set {setting.name} {state.value}"
-            case "over" if not view.words:
-                self._store.act(r.PromptOpened(Prompt("account:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT))))
+                line = f"mitigate {setting.name} {state.dialog_value}"
+            case "resolve" if not view.summary:
+                self._store.act(r.PromptOpened(Prompt("resolve-summary:", "Summary:", "", hints(RESOLVE_SUMMARY_HINT))))
                 return
             case _:
-                line = state.asks
+                line = state.dialog  # the hint and resolve dialogs are named after their commands
         if self._execute_line(line) and not stay:
             self._close_dialog()
 
     def dismiss_dialog(self) -> bool:
         """Close the dialog, so that an unbound key can act on the console. Return whether a dialog was open."""
-        is_open = bool(self._state.asks)
+        is_open = bool(self._state.dialog)
         if is_open:
             self._close_dialog()
         return is_open
 
     def _close_dialog(self) -> None:
-        pane = self._state.pane
-        self._update_state(asks="")
+        pane = self._state.previous_pane
+        self._update_state(dialog="")
         self._store.act(r.PaneChosen(1, to=pane))
 
     def _on_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
@@ -380,7 +383,7 @@ class DrillController(Controller):
     def _on_resolve_summary_key(self, prompt: Prompt, key: str, character: str) -> None:
         """Handle a key in the summary prompt that precedes resolving. An empty summary also resolves."""
         self._on_summary_key(prompt, key, character)
-        if key == "enter" and self._execute_line("over"):
+        if key == "enter" and self._execute_line("resolve"):
             self._close_dialog()
 
     # ---- commands ---------------------------------------------------------------------------------------------------
@@ -397,10 +400,10 @@ class DrillController(Controller):
                 process, _, text = rest.partition(" ")
                 self._show_log(text.strip(), process)
             case "settings":
-                self._open_dialog("act")
+                self._open_dialog("mitigate")
             case "changes":
                 self._store.act(r.PaneChosen(self._dashboard.panes(), to=CHANGES_PANE))
-            case "answers":
+            case "causes":
                 self._open_dialog("diagnose")
             case _:
                 self._execute_line(line)

@@ -1,4 +1,4 @@
-"""The full text of the selected row, for the clipboard. A pane may truncate the row; the copy never does."""
+"""Provides the text that the copy key (`y`) puts on the clipboard during a drill."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tui.state import UiState
 from tui.widgets.drawing.spans import text_of
 
 
-def text_of_drill_row(view: DrillView, ui: UiState) -> str:
+def selected_text(view: DrillView, ui: UiState) -> str:
     """Return the selected log line, or the root cause in the debrief."""
     if view.debrief is not None:
         return text_of(root_cause.rows(view, ui, COPY_WIDTH, COPY_LINES_MAX))

@@ -3,31 +3,45 @@
 from __future__ import annotations
 
 from scenarios.card.model import IncidentSpec
+from scenarios.drill.actions import Verb
 from scenarios.drill.debrief import (
     build_timeline,
     describe_evidence,
     describe_impact,
-    faults_of_batch,
+    explain_wrong_diagnosis,
     last_note,
+    list_injected_faults,
     measure_effects,
-    why_not,
 )
 from scenarios.drill.effects import Effects
 from scenarios.drill.history import SavedDrill
 from scenarios.drill.lab.faults import LAB
-from scenarios.drill.scoring import HINT_COST, MAX_POINTS, PART_NAMES, BatchResult, DrillLog, format_violations
-from tui.modes.drill.view import Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
+from scenarios.drill.scoring import (
+    ACK_PART,
+    DIAGNOSIS_PART,
+    EVIDENCE_PART,
+    HINT_COST,
+    IMPACT_PART,
+    MAX_POINTS,
+    PART_NAMES,
+    RECOVERY_PART,
+    RECOVERY_TARGET_FACTOR,
+    BatchResult,
+    DrillLog,
+    format_violations,
+)
+from tui.modes.drill.view import BatchState, Debrief, DebriefedBatch, Mitigation, ScorePart, SettingEffect
 
-# The letter for each action in the debrief timeline, by stored verb: "take" is acknowledge and "over" is resolve.
-ACTION_LETTERS = {
-    "take": "a",
-    "pin": "e",
-    "diagnose": "d",
-    "note": "w",
-    "set": "m",
-    "restart": "r",
-    "hint": "h",
-    "over": "D",
+# The letter for each action in the debrief timeline, which is also its key on the console.
+ACTION_LETTERS: dict[str, str] = {
+    Verb.ACKNOWLEDGE: "a",
+    Verb.PIN: "e",
+    Verb.DIAGNOSE: "d",
+    Verb.NOTE: "w",
+    Verb.MITIGATE: "m",
+    Verb.RESTART: "r",
+    Verb.HINT: "h",
+    Verb.RESOLVE: "D",
 }
 
 
@@ -49,8 +63,8 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         for effect in measure_effects(log)
     )
     remediation = (
-        f"outstanding for {format_violations(score.harm.count)}; a setting change does not undo past impact"
-        if score.harm.count
+        f"outstanding for {format_violations(score.impact.violations)}; a setting change does not undo past impact"
+        if score.impact.violations
         else ""
     )
     return Debrief(
@@ -58,28 +72,28 @@ def build_debrief(drill: SavedDrill, spec: IncidentSpec, measured: Effects | Non
         title=spec.scenario.title,
         seed=log.plan.seed,
         total=score.total,
-        unscored=score.unscored,
+        unscored_reason=score.unscored_reason,
         recovered=score.recovered,
         parts=_score_parts(drill, spec),
         batches=_batches(log),
         events=tuple(build_timeline(log)),
-        right=log.plan.right,
+        root_cause=log.plan.right,
         diagnosis=score.diagnosis,
-        is_diagnosis_right=score.right,
-        why_not=why_not(spec, score.diagnosis_id),
+        is_diagnosis_correct=score.right,
+        ruled_out_by=explain_wrong_diagnosis(spec, score.diagnosis_id),
         evidence=describe_evidence(log),
-        told_by=" ".join(spec.drill.telltale.split()),
+        key_signal=" ".join(spec.drill.telltale.split()),
         mitigations=mitigations,
         lesson=" ".join(spec.drill.lesson.split()),
-        to_repair=remediation,
-        actions=spec.drill.right_actions,
-        alone=_effects_of_single_settings(log, measured),
-        untouched=measured.untouched.violations if measured is not None else 0,
-        cure=measured.cure if measured is not None else (),
-        here=measured is not None and measured.here,
+        remediation=remediation,
+        action_items=spec.drill.right_actions,
+        setting_effects=_effects_of_single_settings(log, measured),
+        unmitigated_violations=measured.untouched.violations if measured is not None else 0,
+        minimal_fix=measured.cure if measured is not None else (),
+        measured_locally=measured is not None and measured.here,
         measurable=spec.slug != LAB,
-        words=last_note(log),
-        hints_cost=HINT_COST * score.hints,
+        summary=last_note(log),
+        hint_penalty=HINT_COST * score.hints,
     )
 
 
@@ -87,7 +101,7 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
     """List the measured effect of each setting on its own, marking those that the trainee changed."""
     if measured is None:
         return ()
-    trainee_settings = {action.deed.what for action in log.deeds if action.deed.verb == "set"}
+    trainee_settings = {action.deed.what for action in log.deeds if action.deed.verb == Verb.MITIGATE}
     return tuple(
         SettingEffect(
             effect.settings[0],
@@ -103,15 +117,16 @@ def _effects_of_single_settings(log: DrillLog, measured: Effects | None) -> tupl
 def _score_parts(drill: SavedDrill, spec: IncidentSpec) -> tuple[ScorePart, ...]:
     """List the components of the score, each with its points and the reason for them."""
     score = drill.score
-    target_scale = drill.log.pars  # the level's multiplier for the spec's target times
+    multiplier = drill.log.target_multiplier
+    recovery_target_s = RECOVERY_TARGET_FACTOR * spec.drill.par_recover_s * multiplier
     reasons = {
-        "harm": describe_impact(drill.log, score, spec.drill),
-        "recovered": _format_time_and_target(score.times.recover, 4 * spec.drill.par_recover_s * target_scale)
+        IMPACT_PART: describe_impact(drill.log, score, spec.drill),
+        RECOVERY_PART: _format_time_and_target(score.times.recover_s, recovery_target_s)
         if score.recovered
         else "needs two consecutive clean batches",
-        "diagnosis": "correct" if score.right else "incorrect" if score.diagnosis else "none submitted",
-        "evidence": "relevant log pinned" if score.parts["evidence"] else "no relevant log pinned",
-        "taken": _format_time_and_target(score.times.take, spec.drill.par_detect_s * target_scale),
+        DIAGNOSIS_PART: "correct" if score.right else "incorrect" if score.diagnosis else "none submitted",
+        EVIDENCE_PART: "relevant log pinned" if score.parts[EVIDENCE_PART] else "no relevant log pinned",
+        ACK_PART: _format_time_and_target(score.times.acknowledge_s, spec.drill.par_detect_s * multiplier),
     }
     return tuple(
         ScorePart(PART_NAMES[name], score.parts[name], max_points, reasons[name])
@@ -135,9 +150,9 @@ def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
         batches.append(
             DebriefedBatch(
                 result.number,
-                _batch_state(result),
+                batch_state(result),
                 result.violations,
-                faults_of_batch(result),
+                list_injected_faults(result),
                 "".join(dict.fromkeys(paged + letters)),
                 result.served,
             )
@@ -145,6 +160,8 @@ def _batches(log: DrillLog) -> tuple[DebriefedBatch, ...]:
     return tuple(batches)
 
 
-def _batch_state(result: BatchResult) -> str:
-    """Return "strained" (not scored: the host was overloaded), "clean", or "harmed" (customer impact)."""
-    return "strained" if result.invalid else "clean" if result.clean else "harmed"
+def batch_state(result: BatchResult) -> BatchState:
+    """Classify a completed batch for display."""
+    if result.invalid:
+        return BatchState.UNSCORED
+    return BatchState.CLEAN if result.clean else BatchState.IMPACTED

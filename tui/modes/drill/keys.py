@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.state import DrillState
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.shell.action import Action
 from tui.shell.keys import GENERAL_KEYS
 from tui.shell.mode import Footer
@@ -10,21 +10,29 @@ from tui.state import UiState
 
 TOPICS = {"drill": "Drill"}
 
+# The footer's groups of keys, as in `Footer.groups`: each maps action names to priorities.
 _FOOTER_GROUPS = (
-    {"take": 0, "diagnose": 0, "act": 0, "over": 0},
-    {"search": 1, "pin-line": 2, "restart-process": 6, "follow": 5, "batch-back": 4, "hint": 1, "drill-command": 3},
-    {"answer": 0, "letter": 3, "value-back": 1, "set-and-stay": 1, "words": 1, "close-question": 0},
-    {"post-mortem": 0, "drill-again": 0},
+    {"acknowledge": 0, "diagnose": 0, "mitigate": 0, "resolve": 0},
+    {"search": 1, "pin-line": 2, "restart-process": 6, "follow": 5, "previous-batch": 4, "hint": 1, "drill-command": 3},
+    {
+        "submit-dialog": 0,
+        "select-root-cause": 3,
+        "previous-value": 1,
+        "apply-and-stay": 1,
+        "write-summary": 1,
+        "close-dialog": 0,
+    },
+    {"post-mortem": 0, "repeat-drill": 0},
     GENERAL_KEYS,
 )
 # The footer label of enter in each dialog.
-ENTER_LABELS = {"diagnose": "Submit", "act": "Apply", "hint": "Show hint", "over": "Resolve"}
+ENTER_LABELS = {"diagnose": "Submit", "mitigate": "Apply", "hint": "Show hint", "resolve": "Resolve"}
 # The scopes that only some dialogs have. In the others, these keys close the dialog and act on the console.
-_DIALOG_SCOPES = {"diagnose": {"rows", "diagnosis"}, "act": {"rows", "mitigation"}}
+_DIALOG_SCOPES = {"diagnose": {"rows", "diagnosis"}, "mitigate": {"rows", "mitigation"}}
 
 ACTIONS = (
     Action(
-        name="take",
+        name="acknowledge",
         scope="console",
         keys=("a",),
         shown="a",
@@ -44,7 +52,7 @@ ACTIONS = (
         keywords="choose the root cause",
     ),
     Action(
-        name="act",
+        name="mitigate",
         scope="console",
         keys=("m",),
         shown="m",
@@ -64,7 +72,7 @@ ACTIONS = (
         keywords="get a hint",
     ),
     Action(
-        name="over",
+        name="resolve",
         scope="console",
         keys=("D", "shift+d"),
         shown="D",
@@ -117,7 +125,7 @@ ACTIONS = (
         keywords="follow a request across processes",
     ),
     Action(
-        name="batch-back",
+        name="previous-batch",
         scope="console",
         keys=("left",),
         shown="←→",
@@ -127,7 +135,7 @@ ACTIONS = (
         keywords="view an earlier batch",
     ),
     Action(
-        name="batch-on",
+        name="next-batch",
         scope="console",
         keys=("right",),
         shown="→",
@@ -158,7 +166,7 @@ ACTIONS = (
         keywords="type a drill command",
     ),
     Action(
-        name="answer",
+        name="submit-dialog",
         scope="dialog",
         keys=("enter",),
         shown="enter",
@@ -167,7 +175,7 @@ ACTIONS = (
         about="Confirm the selection in the open dialog.",
     ),
     Action(
-        name="letter",
+        name="select-root-cause",
         scope="diagnosis",
         keys=(*"abcdefgh", *"ABCDEFGH", *(f"shift+{letter}" for letter in "abcdefgh")),
         shown="A–H",
@@ -176,7 +184,7 @@ ACTIONS = (
         about="Select the diagnosis with this letter; enter submits it.",
     ),
     Action(
-        name="value-back",
+        name="previous-value",
         scope="mitigation",
         keys=("left",),
         shown="←→",
@@ -185,7 +193,7 @@ ACTIONS = (
         about="Select another value for the setting.",
     ),
     Action(
-        name="value-on",
+        name="next-value",
         scope="mitigation",
         keys=("right",),
         shown="→",
@@ -194,7 +202,7 @@ ACTIONS = (
         about="Select the next value.",
     ),
     Action(
-        name="set-and-stay",
+        name="apply-and-stay",
         scope="mitigation",
         keys=("space",),
         shown="space",
@@ -203,7 +211,7 @@ ACTIONS = (
         about="Apply the selected value and keep the dialog open.",
     ),
     Action(
-        name="words",
+        name="write-summary",
         scope="diagnosis",
         keys=("w",),
         shown="w",
@@ -212,7 +220,7 @@ ACTIONS = (
         about="Write a one-sentence summary for the post-mortem.",
     ),
     Action(
-        name="close-question",
+        name="close-dialog",
         scope="dialog",
         keys=("escape",),
         shown="esc",
@@ -231,7 +239,7 @@ ACTIONS = (
         keywords="write the post-mortem",
     ),
     Action(
-        name="drill-again",
+        name="repeat-drill",
         scope="debrief",
         keys=("A", "shift+a"),
         shown="A",
@@ -244,12 +252,13 @@ ACTIONS = (
 
 
 def scopes(ui: UiState) -> frozenset[str]:
-    if dialog := ui.of(DrillState).asks:
+    """Return the key scopes that are active, which depend on the screen and the open dialog."""
+    if dialog := ui.of(DrillState).dialog:
         return frozenset({"global", "general", "dialog", *_DIALOG_SCOPES.get(dialog, ())})
-    return frozenset({"global", "general", "rows", "panes", "console" if ui.screen == "desk" else "debrief"})
+    return frozenset({"global", "general", "rows", "panes", "console" if ui.screen == CONSOLE_SCREEN else "debrief"})
 
 
 def footer(ui: UiState) -> Footer:
     state = ui.of(DrillState)
-    labels = {"answer": (ENTER_LABELS[state.asks],)} if state.asks in ENTER_LABELS else {}
-    return Footer(_FOOTER_GROUPS, state.idle, labels)
+    labels = {"submit-dialog": (ENTER_LABELS[state.dialog],)} if state.dialog in ENTER_LABELS else {}
+    return Footer(_FOOTER_GROUPS, state.disabled_actions, labels)

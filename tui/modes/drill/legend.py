@@ -1,22 +1,24 @@
-"""The legends of the drill screens."""
+"""The symbols of the on-call console and the debrief, as the help screen explains them."""
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import BATCH_GLYPHS as BATCHES
+from tui.modes.drill.panes.rendering import BATCH_GLYPHS
+from tui.modes.drill.state import CONSOLE_SCREEN
+from tui.modes.drill.view import BatchState
 from tui.widgets.legend import Legend, Symbol
 
 _BATCHES = {
-    "work": "batch running",
-    "clean": "batch without violations",
-    "harmed": "batch with violations, and how many",
-    "strained": "not scored: the host was overloaded",
+    BatchState.RUNNING: "batch running",
+    BatchState.CLEAN: "batch without violations",
+    BatchState.IMPACTED: "batch with violations, and how many",
+    BatchState.UNSCORED: "not scored: the host was overloaded",
 }
 _DRILL_BATCHES = [
-    *(Symbol(*BATCHES[state], meaning) for state, meaning in _BATCHES.items()),
+    *(Symbol(*BATCH_GLYPHS[state], meaning) for state, meaning in _BATCHES.items()),
     Symbol("↓40%", "bad", "no violations, but only 40% of requests were served"),
 ]
 LEGENDS: dict[str, Legend] = {
-    "desk": {
+    CONSOLE_SCREEN: {
         "Batches": _DRILL_BATCHES,
         "Console": [
             Symbol("▲ ✓", "bad", "alert firing, alert resolved"),

@@ -1,4 +1,4 @@
-"""The declaration of the drill mode."""
+"""Registers the drill's screens, panes and keys with the dashboard."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from tui.modes.drill import keys
+from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.shell.controller import Context
 from tui.shell.mode import Footer, Mode, ModeHelp
 from tui.state import UiState
@@ -18,23 +19,26 @@ class DrillMode(Mode["DrillController"]):
     """The on-call console and the debrief of `drill`. Its screens can be shown only if a drill is given."""
 
     name = "drill"
-    screens = {"desk": "tui.modes.drill.screens:DeskScreen", "debrief": "tui.modes.drill.screens:DebriefScreen"}
+    screens = {
+        CONSOLE_SCREEN: "tui.modes.drill.screens:ConsoleScreen",
+        "debrief": "tui.modes.drill.screens:DebriefScreen",
+    }
     panes = {
-        "page": "tui.modes.drill.panes.alerts",
+        "alerts": "tui.modes.drill.panes.alerts",
         "batches": "tui.modes.drill.panes.batches",
         "changes": "tui.modes.drill.panes.changes",
-        "desk_sentence": "tui.modes.drill.panes.console_narrator",
-        "debrief_sentence": "tui.modes.drill.panes.debrief_narrator",
-        "desk_question": "tui.modes.drill.panes.dialog",
+        "console_narrator": "tui.modes.drill.panes.console_narrator",
+        "debrief_narrator": "tui.modes.drill.panes.debrief_narrator",
+        "console_dialog": "tui.modes.drill.panes.dialog",
         "log": "tui.modes.drill.panes.log",
-        "figures": "tui.modes.drill.panes.metrics",
+        "batch_metrics": "tui.modes.drill.panes.metrics",
         "mitigations": "tui.modes.drill.panes.mitigations",
         "processes": "tui.modes.drill.panes.processes",
-        "lesson": "tui.modes.drill.panes.root_cause",
-        "points": "tui.modes.drill.panes.score",
-        "happened": "tui.modes.drill.panes.timeline",
-        "desk_status": "tui.modes.drill.panes.status",
-        "desk_title": "tui.modes.drill.panes.title",
+        "root_cause": "tui.modes.drill.panes.root_cause",
+        "score": "tui.modes.drill.panes.score",
+        "debrief_timeline": "tui.modes.drill.panes.timeline",
+        "drill_status": "tui.modes.drill.panes.status",
+        "drill_title": "tui.modes.drill.panes.title",
     }
     stylesheet = Path(__file__).with_name("styles.tcss")
     actions = keys.ACTIONS

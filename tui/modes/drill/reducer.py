@@ -1,40 +1,39 @@
-"""Pure functions that keep the UI state of a drill consistent with the drill."""
+"""Pure functions that update the drill's UI state when the drill progresses or the focus moves."""
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import UiState
 
 
 def sync_with_drill(ui: UiState, drill: DrillView) -> UiState:
-    """Update the screen, the selected batch and the unavailable actions to match the drill."""
+    """Switch between the console and the debrief, deselect an unknown batch, and disable unavailable keys."""
     state = ui.of(DrillState)
-    screen = "desk" if drill.in_progress else "debrief"
+    screen = CONSOLE_SCREEN if drill.in_progress else "debrief"
     if screen != ui.screen:
         ui = replace(ui, screen=screen, pane=1, zoom=False, scroll=0, filter="", prompt=None)
         state = DrillState()
     known = {batch.number for batch in drill.batches}
-    batch_running = any(batch.state == "work" for batch in drill.batches)
-    # For each action, whether it is unavailable. "take" is acknowledge, "over" is resolve and "act" is mitigate.
-    idle = {
-        "take": not drill.pages or drill.taken_s is not None,
-        "over": not drill.pages or drill.measuring,
-        "hint": not drill.pages or drill.measuring,
-        "diagnose": not drill.answers or drill.measuring,
-        "act": not drill.levers or drill.measuring,
+    batch_running = any(batch.state == BatchState.RUNNING for batch in drill.batches)
+    is_disabled = {  # by action name in `keys.ACTIONS`
+        "acknowledge": not drill.pages or drill.acknowledged_s is not None,
+        "resolve": not drill.pages or drill.is_comparing,
+        "hint": not drill.pages or drill.is_comparing,
+        "diagnose": not drill.root_causes or drill.is_comparing,
+        "mitigate": not drill.settings or drill.is_comparing,
         "search": not known,
         "pin-line": not known,
         "follow": not known,
         "restart-process": not batch_running,
-        "batch-back": len(known) < 2,
+        "previous-batch": len(known) < 2,
         "post-mortem": drill.debrief is None,
     }
     state = replace(
         state,
-        idle=tuple(name for name, is_idle in idle.items() if is_idle),
+        disabled_actions=tuple(name for name, disabled in is_disabled.items() if disabled),
         batch=state.batch if state.batch in known else 0,
     )
     return ui.updated(state)
@@ -44,5 +43,5 @@ def clear_stale_selection(before: UiState, ui: UiState) -> UiState:
     """Clear the selected row when another pane is focused or the search text is edited."""
     is_searching = before.prompt is not None and ui.prompt is not None and ui.prompt.verb == "/"
     if ui.pane != before.pane or (is_searching and ui.prompt is not before.prompt):
-        return ui.changed(DrillState, row=-1, name="")
+        return ui.changed(DrillState, log_index=-1, selected_name="")
     return ui

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from cluster.core.errors import FaultlineError, UsageError
 from scenarios.card.model import IncidentSpec
-from scenarios.drill.actions import parse_action
+from scenarios.drill.actions import Verb, parse_action
 from scenarios.drill.attach import serve_drill
 from scenarios.drill.checkpoints import checkpointing
 from scenarios.drill.completion import complete_line, explain_line
@@ -30,8 +30,8 @@ from scenarios.drill.plan import LEVELS, Plan
 from scenarios.drill.scoring import HINT_COST, BatchResult, DrillLog, last_diagnosis, recovered_since
 from scenarios.drill.session import DrillSession
 from scenarios.run.runner import choose_seed
-from tui.modes.drill.debrief import build_debrief
-from tui.modes.drill.view import NO_DRILL, Batch, Debrief, DrillView, Hint, Page, ServiceSetting
+from tui.modes.drill.debrief import batch_state, build_debrief
+from tui.modes.drill.view import NO_DRILL, Batch, BatchState, Debrief, DrillView, Hint, Page, ServiceSetting
 from tui.modes.incidents.time_scale import measure_uncapped_scale
 
 REPORT_PERIOD_S = 0.5  # interval between view updates
@@ -41,10 +41,14 @@ class DrillOptions(msgspec.Struct, frozen=True):
     """The parameters of a drill.
 
     Attributes:
-        kept: Where drills are saved; None disables saving.
-        effects: Where the measured effects of mitigations are stored, if anywhere.
-        blind: Whether the trainee does not know which incident it is.
-        taken_up: The unfinished drill to resume.
+        batches: The maximum number of batches; 0 uses the level's default.
+        scale: The time scale, which multiplies all durations.
+        backends: The URLs of external servers, by backend name.
+        runs_dir: Where the runs of the batches are recorded.
+        history_dir: Where drills are saved; None disables saving.
+        effects_dir: Where the measured effects of mitigations are stored, if anywhere.
+        blind: Whether the incident's name is hidden until the debrief.
+        checkpoint: The interrupted drill to resume.
     """
 
     card: IncidentSpec
@@ -57,15 +61,15 @@ class DrillOptions(msgspec.Struct, frozen=True):
     kept: Path | None
     effects: Path | None
     blind: bool
-    taken_up: ClaimedCheckpoint | None = None
+    checkpoint: ClaimedCheckpoint | None = None
 
 
 class DrillRun:
-    """Runs one drill at a time and executes the trainee's commands. Calls `changed(view)` after every change."""
+    """Runs one drill at a time and executes the trainee's commands. Calls `on_change(view)` after every change."""
 
     def __init__(self, options: DrillOptions) -> None:
         self._options = options
-        self._task: asyncio.Task[None] | None = None  # the task that runs `play`
+        self._task: asyncio.Task[None] | None = None  # the task that runs the drill
         self._plan = self._new_plan()
         self._session = self._new_session()
         self._began_s = time.monotonic()
@@ -75,11 +79,11 @@ class DrillRun:
         self._ended = asyncio.Event()
         self.changed: Callable[[DrillView], None] = lambda view: None
         self.view = NO_DRILL
-        self.last: SavedDrill | None = None  # the last completed drill
+        self.last_saved: SavedDrill | None = None  # the last completed drill
 
     def _new_plan(self) -> Plan:
-        if self._options.taken_up is not None:
-            return self._options.taken_up.log.plan
+        if self._options.checkpoint is not None:
+            return self._options.checkpoint.log.plan
         return plan_drill(self._options.card, self._options.seed, self._options.level, self._options.batches)
 
     def _new_session(self) -> DrillSession:
@@ -102,7 +106,7 @@ class DrillRun:
                 seed=seed,
                 card=load_drill_spec(self._options.card.slug, seed),
                 blind=False,
-                taken_up=None,
+                checkpoint=None,
             )
             self._plan = self._new_plan()
             self._older_batch = None
@@ -114,11 +118,11 @@ class DrillRun:
         self.view = NO_DRILL
         options = self._options
         try:
-            if options.taken_up is not None:
-                await asyncio.to_thread(self._session.resume, options.taken_up)
-                self._began_s -= options.taken_up.log.lasted_s
+            if options.checkpoint is not None:
+                await asyncio.to_thread(self._session.resume, options.checkpoint)
+                self._began_s -= options.checkpoint.log.duration_s
             with checkpointing(
-                options.kept, self._session, options.card, blind=options.blind, before=options.taken_up
+                options.kept, self._session, options.card, blind=options.blind, resumed=options.checkpoint
             ) as self._checkpoint_file:
                 async with serve_drill(self._session, options.card, self._plan) as server:
                     log = await self._run_session()
@@ -127,8 +131,12 @@ class DrillRun:
             self._failure = str(_first_error(errors))
             self._checkpoint_file = None
         else:
-            self.last = await asyncio.to_thread(score_and_save, log, options.card, options.kept, blind=options.blind)
-            self.view = replace(self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last))
+            self.last_saved = await asyncio.to_thread(
+                score_and_save, log, options.card, options.kept, blind=options.blind
+            )
+            self.view = replace(
+                self._current_view(), debrief=await asyncio.to_thread(self._build_debrief, self.last_saved)
+            )
         finally:
             if self.view.debrief is None:
                 self._failure = self._failure or "interrupted"
@@ -155,40 +163,40 @@ class DrillRun:
             self._update_view()
             await asyncio.sleep(REPORT_PERIOD_S)
 
-    async def close(self, *, rests: bool = False) -> None:
-        """Cancel the drill and wait for it to stop. With `rests`, keep its checkpoint so that it can be resumed."""
+    async def close(self, *, keep_checkpoint: bool = False) -> None:
+        """Cancel the drill and wait for it to stop. With `keep_checkpoint`, the drill can be resumed later."""
         if self._task is not None and not self._ended.is_set():
             if not self._task.cancelling():  # the dashboard may have done so
                 self._task.cancel()
             await self._ended.wait()
-        if self._checkpoint_file is not None and not rests:
+        if self._checkpoint_file is not None and not keep_checkpoint:
             self._checkpoint_file.unlink(missing_ok=True)
 
     # ---- commands ---------------------------------------------------------------------------------------------------
 
-    def give(self, line: str) -> str:
-        """Execute a `drill --lines` action and return its effect, if known. Raise `UsageError` if it is rejected."""
+    def execute(self, line: str) -> str:
+        """Execute a typed action and return its result, if it has one. Raise `UsageError` if it is rejected."""
         if self._ended.is_set():
             raise UsageError("the drill has ended")
         result = self._session.perform(parse_action(line, self._options.card, self._plan.choices))
         self._update_view()
         return result
 
-    def offers(self, text: str) -> tuple[str, ...]:
+    def complete(self, text: str) -> tuple[str, ...]:
         """Return the completions of a partly typed command."""
         processes = dict.fromkeys(file.partition("/")[2] for file in self._session.log_files)
         return complete_line(text, self._options.card, self._plan, tuple(processes), self._session.log_files)
 
-    def explained(self, text: str) -> tuple[str, ...]:
+    def explain(self, text: str) -> tuple[str, ...]:
         """Return the help lines for a partly typed command."""
         return explain_line(text, self._options.card, self._plan)
 
-    async def read(self, batch: int) -> None:
+    async def load_batch(self, batch: int) -> None:
         """Load the log of an older batch from its files."""
         result = next((result for result in reversed(self._session.batches) if result.number == batch), None)
         if result is not None:
-            seen = await asyncio.to_thread(self._session.load_observation, result)
-            self._older_batch = replace(_batch_view(result), seen=seen)
+            observation = await asyncio.to_thread(self._session.load_observation, result)
+            self._older_batch = replace(_batch_view(result), observation=observation)
             self._update_view()
 
     def write_post_mortem(self) -> str:
@@ -196,10 +204,11 @@ class DrillRun:
 
         Raises `OSError` on failure, including when the file exists, because the user may have edited it.
         """
-        assert self.last is not None, "the debrief is shown only after a completed drill"
-        name = f"postmortem-{self._options.card.slug}-{time.strftime('%Y%m%d-%H%M', time.localtime(self.last.at_s))}.md"
+        assert self.last_saved is not None, "the debrief is shown only after a completed drill"
+        stamp = time.strftime("%Y%m%d-%H%M", time.localtime(self.last_saved.at_s))
+        name = f"postmortem-{self._options.card.slug}-{stamp}.md"
         with Path(name).open("x", encoding="utf-8") as file:
-            file.write(render_postmortem(self.last, self._options.card))
+            file.write(render_postmortem(self.last_saved, self._options.card))
         return name
 
     # ---- view -------------------------------------------------------------------------------------------------------
@@ -214,47 +223,49 @@ class DrillRun:
         session = self._session
         spec = self._options.card
         now_s = time.monotonic() - self._began_s
-        interval_s = LEVELS[self._plan.level].beat_s * self._options.scale
-        last = {action.deed.verb: action.deed.what for action in session.actions}
+        interval_s = LEVELS[self._plan.level].batch_interval_s * self._options.scale
+        last_arguments = {record.deed.verb: record.deed.what for record in session.actions}
         changeable = (setting for setting in spec.toggle if not setting.staged)
-        affected = [batch for batch in session.batches if batch.struck and not batch.invalid]
+        affected = [batch for batch in session.batches if batch.affected and not batch.invalid]
         return DrillView(
-            task=spec.seed.task,
+            objective=spec.seed.task,
             level=self._plan.level,
-            beat_s=interval_s,
+            batch_interval_s=interval_s,
             batches_max=len(self._plan.batches),
             now_s=now_s,
-            next_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
+            next_batch_in_s=max(0.0, session.batch_began_s + interval_s - time.monotonic()),
             batches=self._batches(),
-            earlier=self._older_batch,
+            older_batch=self._older_batch,
             pages=tuple(
                 Page(alert.at_s, alert.name, alert.says, self._batch_at(alert.at_s)) for alert in session.alerts
             ),
             hints=self._hints(),
-            hint_costs=HINT_COST,
-            held=session.held,
-            taken_s=next((action.at_s for action in session.actions if action.deed.verb == "take"), None),
-            levers=tuple(
+            hint_cost=HINT_COST,
+            is_held=session.is_held,
+            acknowledged_s=next(
+                (action.at_s for action in session.actions if action.deed.verb == Verb.ACKNOWLEDGE), None
+            ),
+            settings=tuple(
                 ServiceSetting(setting.name, setting.help, session.settings[setting.name], setting.values, setting.hot)
                 for setting in changeable
             ),
-            answers=self._plan.answers,
-            diagnosed=self._diagnosed(),
-            words=last.get("note", ""),
-            pinned=tuple(dict.fromkeys(action.deed.what for action in session.actions if action.deed.verb == "pin")),
+            root_causes=self._plan.choice_texts,
+            diagnosis_index=self._diagnosis_index(),
+            summary=last_arguments.get(Verb.NOTE, ""),
+            pinned=tuple(dict.fromkeys(action.deed.what for action in session.actions if action.deed.verb == Verb.PIN)),
             changes=session.changes,
             recovered=recovered_since(affected) is not None,
-            declared=session.resolve_requested,
-            compares=session.needs_comparison,
-            measuring=session.measuring,
-            lost=self._failure,
+            resolve_requested=session.resolve_requested,
+            needs_comparison=session.needs_comparison,
+            is_comparing=session.is_comparing,
+            failure=self._failure,
         )
 
-    def _diagnosed(self) -> int | None:
+    def _diagnosis_index(self) -> int | None:
         """Return the index of the latest diagnosis among the candidate root causes, or None."""
         last = last_diagnosis(self._session.actions)
-        answer_id = last.deed.answer_id if last is not None else None
-        return next((index for index, choice in enumerate(self._plan.choices) if choice.id == answer_id), None)
+        root_cause_id = last.deed.root_cause_id if last is not None else None
+        return next((index for index, choice in enumerate(self._plan.choices) if choice.id == root_cause_id), None)
 
     def _hints(self) -> tuple[Hint, ...]:
         """Return the instructor's hints and the requested ones, oldest first."""
@@ -262,23 +273,23 @@ class DrillRun:
             (remark.at_s, Hint(remark.text, "instructor")) for remark in self._session.remarks if remark.kind == "hint"
         ]
         hints += [
-            (action.at_s, Hint(action.deed.what)) for action in self._session.actions if action.deed.verb == "hint"
+            (action.at_s, Hint(action.deed.what)) for action in self._session.actions if action.deed.verb == Verb.HINT
         ]
         return tuple(hint for _, hint in sorted(hints, key=lambda entry: entry[0]))
 
     def _batches(self) -> tuple[Batch, ...]:
         session = self._session
         batches = [
-            replace(_batch_view(result), seen=seen)
-            for result, seen in zip(session.batches, session.observations, strict=True)
+            replace(_batch_view(result), observation=observation)
+            for result, observation in zip(session.batches, session.observations, strict=True)
         ]
         if (observation := session.live_observation) is not None and session.current_batch is not None:
             batches.append(
                 Batch(
                     session.current_batch.number,
-                    "work",
+                    BatchState.RUNNING,
                     began_s=session.batch_began_s - self._began_s,
-                    seen=observation,
+                    observation=observation,
                 )
             )
         return tuple(batches)
@@ -290,9 +301,7 @@ class DrillRun:
 
 
 def _batch_view(result: BatchResult) -> Batch:
-    """Convert a batch result to a `Batch`, which documents the states."""
-    state = "strained" if result.invalid else "clean" if result.clean else "harmed"
-    return Batch(result.number, state, result.violations, result.began_s, served=result.served)
+    return Batch(result.number, batch_state(result), result.violations, result.began_s, served=result.served)
 
 
 def _first_error(group: BaseExceptionGroup[FaultlineError]) -> BaseException:

@@ -7,7 +7,7 @@ from textual.containers import Horizontal
 
 from cluster.telemetry.chapters import Position
 from tui.modes.drill.panes.dialog import DIALOG_TITLES
-from tui.modes.drill.panes.marks import is_focused, is_log_filtered, older_batch
+from tui.modes.drill.panes.rendering import is_focused, is_log_filtered, older_batch
 from tui.modes.drill.panes.status import rows as status_rows
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import PANES, DrillView
@@ -18,57 +18,59 @@ from tui.state import Row, UiState
 from tui.widgets.drawing.spans import width_of
 
 TITLES = {
-    "page": "ALERTS",
-    "figures": "METRICS  per batch",
+    "alerts": "ALERTS",
+    "batch_metrics": "METRICS  per batch",
     "log": "LOG",
     "changes": "CHANGES",
     "processes": "PROCESSES",
 }
-PAGE_LINES = 7
-PAGE_LINES_SMALL = 5
+ALERTS_HEIGHT = 7
+ALERTS_HEIGHT_SMALL = 5
 HINT_LINES_MAX = 2
-QUESTION = "desk_question"
+DIALOG_PANE = "console_dialog"
 
 
-class DeskScreen(ModeScreen):
+class ConsoleScreen(ModeScreen):
     """The on-call console. A dialog replaces the metrics and processes, or all panes on a small terminal."""
 
     PANES = tuple(Pane(name, TITLES[name]) for name in PANES)
     VIEW = DrillView
-    TITLE = "desk_title"
+    TITLE = "drill_title"
     PULSE = "batches"
-    NARRATOR = "desk_sentence"
+    NARRATOR = "console_narrator"
     _dialog = ""
     _older_batch = 0  # number of the batch shown, if it is not the newest
     _escape_hint = ""
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
-            yield self.framed("page")
+            yield self.framed("alerts")
             yield self.framed("changes")
         with Horizontal(id="middle"):
-            yield self.framed("figures")
+            yield self.framed("batch_metrics")
             yield self.framed("processes")
-        yield self.framed(QUESTION)
+        yield self.framed(DIALOG_PANE)
         yield self.framed("log")
 
     def shown_panes(self) -> tuple[Pane, ...]:
         """Return the visible panes. An open dialog comes first, so that it has the focus."""
         if not self._dialog:
             return self.PANES
-        dialog_pane = Pane(QUESTION, DIALOG_TITLES[self._dialog])
+        dialog_pane = Pane(DIALOG_PANE, DIALOG_TITLES[self._dialog])
         return (dialog_pane,) if self.single else (dialog_pane, *self.PANES)
 
     def repaint(self, view: View, ui: UiState, position: Position | None = None) -> int:
-        dialog = ui.of(DrillState).asks
+        dialog = ui.of(DrillState).dialog
         if dialog != self._dialog:
             self._dialog = dialog
             self._layout_key = ()
-        self.set_class(bool(dialog), "-asks")
+        self.set_class(bool(dialog), "-dialog")
         assert isinstance(view, DrillView)
         self._older_batch = older_batch(view, ui)
-        leads_back = self._older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
-        self._escape_hint = f"batch {view.batches[-1].number}" if leads_back else ""
+        escape_leaves_batch = (
+            self._older_batch and not dialog and (is_focused(ui, "processes") or not is_log_filtered(ui))
+        )
+        self._escape_hint = f"batch {view.batches[-1].number}" if escape_leaves_batch else ""
         return super().repaint(view, ui, position)
 
     def title_suffix(self, pane: str, view: View, room: int) -> Row:
@@ -83,7 +85,7 @@ class DeskScreen(ModeScreen):
         """On a small terminal, keep the alerts visible beside the focused pane, or pair them with the log."""
         if self._dialog:
             return ()
-        return ("log",) if chosen == "page" else ("page",)
+        return ("log",) if chosen == "alerts" else ("alerts",)
 
     def item_count(self, view: View) -> int:
         """Return the number of extra lines that the ALERTS pane needs to show hints above the alert."""
@@ -92,12 +94,12 @@ class DeskScreen(ModeScreen):
 
     def fit_panes(self, nodes: int, *, stacked: bool) -> None:
         """Set the pane heights. `nodes` is the number of extra lines for hints."""
-        small = PAGE_LINES_SMALL + nodes
+        small = ALERTS_HEIGHT_SMALL + nodes
         above = self.query_one("#above").styles
-        page = self.query_one("#page").styles
+        page = self.query_one("#alerts").styles
         with_changes = self.query_one("#changes").has_class("-chosen")
         if not self.single:
-            above.height = PAGE_LINES
+            above.height = ALERTS_HEIGHT
             page.height = "1fr"
         else:
             above.height = small if stacked and not with_changes else "1fr"
@@ -114,23 +116,25 @@ class DeskScreen(ModeScreen):
 
 
 class DebriefScreen(ModeScreen):
+    """The debrief: timeline, score, root cause and mitigations."""
+
     PANES = (
-        Pane("happened", "TIMELINE"),
-        Pane("points", "SCORE"),
-        Pane("lesson", "ROOT CAUSE"),
+        Pane("debrief_timeline", "TIMELINE"),
+        Pane("score", "SCORE"),
+        Pane("root_cause", "ROOT CAUSE"),
         Pane("mitigations", "MITIGATIONS"),
     )
     VIEW = DrillView
-    TITLE = "desk_title"
+    TITLE = "drill_title"
     PULSE = "batches"
-    NARRATOR = "debrief_sentence"
+    NARRATOR = "debrief_narrator"
 
     def body(self) -> ComposeResult:
         with Horizontal(id="above"):
-            yield self.framed("happened")
-            yield self.framed("points")
+            yield self.framed("debrief_timeline")
+            yield self.framed("score")
         with Horizontal(id="below"):
-            yield self.framed("lesson")
+            yield self.framed("root_cause")
             yield self.framed("mitigations")
 
     def status(self, view: View, ui: UiState, width: int) -> list[Row]:

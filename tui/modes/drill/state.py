@@ -2,30 +2,36 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from tui.state import ModeState
+
+CONSOLE_SCREEN = "desk"  # the on-call console, as `UiState.screen` names it
+
+Dialog = Literal["diagnose", "mitigate", "hint", "resolve"]
 
 
 class DrillState(ModeState, frozen=True):
     """The selection and the open dialog of the on-call console.
 
     Attributes:
-        asks: The open dialog: "diagnose", "act" (mitigate), "hint" or "over" (resolve); "" for none.
-        chosen: Selected line of the dialog.
-        value: Selected value for the setting on that line.
-        row: Selected log line; -1 for the newest.
-        name: Selected metric, process or change.
-        batch: Number of the batch shown; 0 for the newest.
-        process: The process by which the log is filtered.
-        pane: The pane that was focused before the dialog opened.
-        idle: Actions that currently have no effect.
+        dialog: The open dialog; "" for none.
+        dialog_index: The selected line of the dialog.
+        dialog_value: In the mitigate dialog, the selected value of the setting on that line.
+        log_index: The selected log line; -1 for the newest.
+        selected_name: The selected metric, process or change.
+        batch: The number of the displayed batch; 0 for the newest.
+        process_filter: The process by which the log is filtered.
+        previous_pane: The pane that was focused before the dialog opened.
+        disabled_actions: The names of the key actions that currently have no effect.
     """
 
-    asks: str = ""
-    chosen: int = 0
-    value: str = ""
-    row: int = -1
-    name: str = ""
+    dialog: Dialog | Literal[""] = ""
+    dialog_index: int = 0
+    dialog_value: str = ""
+    log_index: int = -1
+    selected_name: str = ""
     batch: int = 0
-    process: str = ""
-    pane: int = 1
-    idle: tuple[str, ...] = ()
+    process_filter: str = ""
+    previous_pane: int = 1
+    disabled_actions: tuple[str, ...] = ()

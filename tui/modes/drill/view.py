@@ -5,106 +5,116 @@ Before the debrief, a view must not reveal the incident's name, title or faults.
 
 from __future__ import annotations
 
+from enum import StrEnum
+
 import msgspec
 
-from scenarios.drill.impact import Impact
 from scenarios.drill.observations import BatchObservation, Change
+from scenarios.drill.rating import Rating
 from tui.state import ModeView
 
 # The panes of the console, in tab order.
-PANES = ("page", "figures", "log", "changes", "processes")
+PANES = ("alerts", "batch_metrics", "log", "changes", "processes")
 LOG_PANE = 1 + PANES.index("log")
 CHANGES_PANE = 1 + PANES.index("changes")
 PROCESSES_PANE = 1 + PANES.index("processes")
-DEBRIEF_PANES = ("happened", "points", "lesson", "mitigations")
+DEBRIEF_PANES = ("debrief_timeline", "score", "root_cause", "mitigations")
+
+
+class BatchState(StrEnum):
+    """The state of a batch. An impacted batch had violations or served too few requests."""
+
+    RUNNING = "running"
+    CLEAN = "clean"
+    IMPACTED = "harmed"
+    UNSCORED = "strained"  # it has no valid result, usually because the host was overloaded
 
 
 class Batch(msgspec.Struct, frozen=True):
-    """One batch of work.
+    """One run of the service's workload.
 
     Attributes:
-        state: "work" (running), "clean", "harmed" or "strained" (not scored because the host was overloaded).
         began_s: Start time, relative to the start of the drill.
-        seen: Observed metrics and processes. Only the latest batch keeps its log lines.
+        observation: Observed metrics and processes. Only the latest batch keeps its log lines.
         served: Fraction of the expected requests that were served.
     """
 
     number: int
-    state: str
+    state: BatchState
     violations: int = 0
     began_s: float = 0.0
-    seen: BatchObservation = BatchObservation()
+    observation: BatchObservation = BatchObservation()
     served: float = 1.0
 
 
 class Page(msgspec.Struct, frozen=True):
-    """An alert. `at_s` is relative to the start of the drill."""
+    """An alert that paged the trainee during batch number `batch`. `at_s` is relative to the start of the drill."""
 
     at_s: float
     name: str
-    says: str  # the description
+    message: str
     batch: int
 
 
 class Hint(msgspec.Struct, frozen=True):
-    """A hint. `by` is "instructor", or "" if the trainee requested it."""
+    """A hint. `author` is "instructor", or "" if the trainee requested it."""
 
     text: str
-    by: str = ""
+    author: str = ""
 
 
 class ServiceSetting(msgspec.Struct, frozen=True):
-    """A service setting with its current value. A `hot` setting also applies to the running batch."""
+    """A service setting with its current value. A change to a live setting also applies to the running batch."""
 
     name: str
     help: str
-    now: str
+    current: str
     values: tuple[str, ...]
-    hot: bool
+    is_live: bool
 
 
 class DebriefedBatch(msgspec.Struct, frozen=True):
     """A batch in the debrief timeline, with its injected faults and the letters of the trainee's actions."""
 
     number: int
-    state: str
+    state: BatchState
     violations: int
     faults: tuple[str, ...] = ()
-    deeds: str = ""  # one letter per kind of action
+    action_letters: str = ""  # one letter per kind of action
     served: float = 1.0
 
 
 class ScorePart(msgspec.Struct, frozen=True):
-    """One component of the score: `points` out of `worth`, and the reason."""
+    """One component of the score: `points` out of `max_points`, and the reason."""
 
     name: str
     points: float
-    worth: int
-    why: str
+    max_points: int
+    reason: str
 
 
 class Mitigation(msgspec.Struct, frozen=True):
     """A setting that the trainee changed.
 
     Attributes:
-        came_to: The result, such as "7 → 0 violations".
+        result: The result, such as "7 → 0 violations".
         helped: None if the change made no difference or its effect is unknown.
     """
 
     setting: str
     help: str
-    came_to: str
+    result: str
     helped: bool | None
 
 
 class SettingEffect(msgspec.Struct, frozen=True):
-    """The measured effect of one setting on its own. `why` explains what the violation count does not show."""
+    """The measured effect of one setting on its own. `served_note` describes a change in the requests served."""
 
     setting: str
-    impact: Impact
+    rating: Rating
     violations: int
-    yours: bool  # whether the trainee applied it
-    why: str = ""
+    was_applied: bool  # whether the trainee applied it
+    served_note: str = ""
 
 
 class Debrief(msgspec.Struct, frozen=True):
@@ -112,118 +122,125 @@ class Debrief(msgspec.Struct, frozen=True):
 
     Attributes:
         total: Score out of 100.
-        unscored: Why the drill was not scored; "" if it was.
-        right: The actual root cause.
-        why_not: The evidence against the submitted diagnosis.
-        told_by: The key signal that identifies the root cause.
-        to_repair: Outstanding customer remediation.
-        actions: The action items for the post-mortem.
-        alone: The measured effect of each setting on its own.
+        unscored_reason: Why the drill was not scored; "" if it was.
+        root_cause: The actual root cause.
+        ruled_out_by: The evidence against the submitted diagnosis.
+        key_signal: The key signal that identifies the root cause.
+        remediation: Outstanding customer remediation.
+        action_items: The action items for the post-mortem.
+        setting_effects: The measured effect of each setting on its own.
+        unmitigated_violations: The violations with none of these settings changed.
+        minimal_fix: The minimal fix; empty if it was not measured.
+        measured_locally: Whether the effects were measured on this host.
+        measurable: False for the lab drill, where the right mitigation depends on the fault.
+        summary: The trainee's summary.
+        hint_penalty: The points deducted for hints.
+        warnings: Why a file of measured effects could not be used.
     """
 
     slug: str
     title: str
     seed: int
     total: int
-    unscored: str
+    unscored_reason: str
     recovered: bool
     parts: tuple[ScorePart, ...]
     batches: tuple[DebriefedBatch, ...]
     events: tuple[tuple[float, str], ...]
-    right: str
+    root_cause: str
     diagnosis: str
-    is_diagnosis_right: bool
-    why_not: str
-    told_by: str
+    is_diagnosis_correct: bool
+    ruled_out_by: str
+    key_signal: str
     evidence: str
     mitigations: tuple[Mitigation, ...]
     lesson: str
-    to_repair: str
-    actions: tuple[str, ...]
-    alone: tuple[SettingEffect, ...] = ()
-    untouched: int = 0  # violations with none of these settings
-    cure: tuple[str, ...] = ()  # the minimal fix; empty if it was not measured
-    here: bool = False  # whether the effects were measured on this host
-    measurable: bool = True  # false for the lab drill, where the right mitigation depends on the fault
-    words: str = ""  # the trainee's summary
-    hints_cost: int = 0  # points deducted for hints
-    warnings: tuple[str, ...] = ()  # why a file of measured effects could not be used
+    remediation: str
+    action_items: tuple[str, ...]
+    setting_effects: tuple[SettingEffect, ...] = ()
+    unmitigated_violations: int = 0
+    minimal_fix: tuple[str, ...] = ()
+    measured_locally: bool = False
+    measurable: bool = True
+    summary: str = ""
+    hint_penalty: int = 0
+    warnings: tuple[str, ...] = ()
 
 
 class DrillView(ModeView, frozen=True):
     """The state of a drill.
 
     Attributes:
-        task: The service objective.
-        beat_s: Interval between batch starts.
-        next_s: Time until the next batch, while none is running.
-        earlier: The older batch whose log has been loaded.
+        objective: The service objective.
+        batch_interval_s: Interval between batch starts.
+        next_batch_in_s: Time until the next batch, while none is running.
+        older_batch: The older batch whose log has been loaded.
         pages: The alerts, oldest first.
-        hint_costs: Points deducted for each hint.
-        held: Whether the instructor is holding the next batch.
-        taken_s: When the page was acknowledged.
-        levers: The settings that the trainee can change.
-        answers: The candidate root causes.
-        words: The trainee's summary.
+        hint_cost: Points deducted for each hint.
+        is_held: Whether the instructor is holding the next batch.
+        acknowledged_s: When the page was acknowledged.
+        settings: The settings that the trainee can change.
+        root_causes: The candidate root causes.
+        summary: The trainee's summary.
         pinned: The log files pinned as evidence.
-        declared: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
-        compares: Whether an unmitigated comparison batch will follow.
-        measuring: Whether that comparison batch is running.
-        lost: Why the drill ended early.
+        resolve_requested: Whether the trainee has resolved the incident. The drill ends once `recovered` is also true.
+        needs_comparison: Whether an unmitigated comparison batch will follow.
+        is_comparing: Whether that comparison batch is running.
+        failure: Why the drill ended early; "" if it did not.
     """
 
-    task: str = ""
+    objective: str = ""
     level: int = 2
-    beat_s: float = 20.0
+    batch_interval_s: float = 20.0
     batches_max: int = 0
     now_s: float = 0.0
-    next_s: float = 0.0
+    next_batch_in_s: float = 0.0
     batches: tuple[Batch, ...] = ()
-    earlier: Batch | None = None
+    older_batch: Batch | None = None
     pages: tuple[Page, ...] = ()
     hints: tuple[Hint, ...] = ()  # oldest first
-    hint_costs: int = 0
-    held: bool = False
-    taken_s: float | None = None
-    levers: tuple[ServiceSetting, ...] = ()
-    answers: tuple[str, ...] = ()
-    diagnosed: int | None = None  # index in `answers` of the diagnosis that was given last
-    words: str = ""
+    hint_cost: int = 0
+    is_held: bool = False
+    acknowledged_s: float | None = None
+    settings: tuple[ServiceSetting, ...] = ()
+    root_causes: tuple[str, ...] = ()
+    diagnosis_index: int | None = None  # the index in `root_causes` of the last diagnosis
+    summary: str = ""
     pinned: tuple[str, ...] = ()
     changes: tuple[Change, ...] = ()
     recovered: bool = False
-    declared: bool = False
-    compares: bool = False
-    measuring: bool = False
-    lost: str = ""
+    resolve_requested: bool = False
+    needs_comparison: bool = False
+    is_comparing: bool = False
+    failure: str = ""
     debrief: Debrief | None = None
 
     @property
     def diagnosis(self) -> str:
         """Return the text of the diagnosis that was given last, or ""."""
-        return "" if self.diagnosed is None else self.answers[self.diagnosed]
+        return "" if self.diagnosis_index is None else self.root_causes[self.diagnosis_index]
 
     @property
     def in_progress(self) -> bool:
         """Whether the drill is still in progress."""
-        return self.debrief is None and not self.lost
+        return self.debrief is None and not self.failure
 
     @property
     def completed_batches(self) -> tuple[Batch, ...]:
         """The completed batches."""
-        return tuple(batch for batch in self.batches if batch.state != "work")
+        return tuple(batch for batch in self.batches if batch.state != BatchState.RUNNING)
 
     def shown_batch(self, number: int) -> Batch | None:
         """Return a batch by number. For 0, return the newest batch that has log lines, else the newest batch."""
-        if number and self.earlier is not None and self.earlier.number == number:
-            return self.earlier
+        if number and self.older_batch is not None and self.older_batch.number == number:
+            return self.older_batch
         if number:
             return next((batch for batch in reversed(self.batches) if batch.number == number), None)
-        written = [batch for batch in self.batches if batch.seen.lines]
+        written = [batch for batch in self.batches if batch.observation.lines]
         return written[-1] if written else next(reversed(self.batches), None)
 
     def urgent_parts(self) -> tuple[object, ...]:
-        return len(self.batches), self.pages, self.taken_s, self.changes, self.debrief
+        return len(self.batches), self.pages, self.acknowledged_s, self.changes, self.debrief
 
 
 NO_DRILL = DrillView()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from scenarios.drill.lab.faults import pick_fault
 
-SEEDS: dict[str, int] = {}
+SEED_COUNT: dict[str, int] = {}
 for _seed in range(100):
     _trouble = pick_fault(_seed)
-    SEEDS.setdefault(f"{_trouble.kind}-{len(_trouble.nodes)}", _seed)
+    SEED_COUNT.setdefault(f"{_trouble.kind}-{len(_trouble.nodes)}", _seed)

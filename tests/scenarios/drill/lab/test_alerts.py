@@ -75,8 +75,8 @@ def test_throughput_drop_raises_an_alert() -> None:
     alarms, view, found = LabAlertMonitor(), LAB, []
     for second in range(1, 20):
         asked = 40 * min(second, 10) + 12 * max(0, second - 10)
-        counted = e.OpsCounted(second * SECOND, asked, asked - 4, 0, 0, 9 * MS, 300 * MS, 40)
-        view, raised = looked(alarms, view, second * SECOND, counted)
+        samples = e.OpsCounted(second * SECOND, asked, asked - 4, 0, 0, 9 * MS, 300 * MS, 40)
+        view, raised = looked(alarms, view, second * SECOND, samples)
         found.append(",".join(alarm.name for alarm in raised))
         if second <= 10:
             alarms.update_baseline(view)

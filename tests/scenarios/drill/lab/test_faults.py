@@ -6,10 +6,10 @@ import pytest
 
 from cluster.commands.grammar import parse
 from scenarios.drill.actions import parse_action
-from scenarios.drill.debrief import why_not
+from scenarios.drill.debrief import explain_wrong_diagnosis
 from scenarios.drill.lab.faults import KINDS, NODES, all_faults, build_spec, pick_fault, plan_lab_drill
 from scenarios.drill.plan import FALSE_ALARM, FALSE_ALARM_TEXT, LEVELS
-from tests.scenarios.drill.lab.seeds import SEEDS
+from tests.scenarios.drill.lab.seeds import SEED_COUNT
 
 
 def test_every_fault_kind_is_sampled_often() -> None:
@@ -29,26 +29,26 @@ def test_fault_commands_are_valid_lab_commands(trouble: object) -> None:
     assert all(node in command for node in getattr(trouble, "nodes", ()))
 
 
-@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+@pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 @pytest.mark.parametrize("level", LEVELS)
 def test_the_same_seed_makes_the_same_drill_with_one_right_answer(seed: int, level: int) -> None:
     plan = plan_lab_drill(seed, level)
     assert plan_lab_drill(seed, level) == plan
-    assert len({*plan.answers}) == len(plan.answers) == LEVELS[level].answers
-    assert {plan.right, FALSE_ALARM_TEXT} <= {*plan.answers}
-    assert [batch.struck for batch in plan.batches][:2] == [False, False]
-    assert any(batch.struck for batch in plan_lab_drill(seed, level, batches=1).batches)
+    assert len({*plan.choice_texts}) == len(plan.choice_texts) == LEVELS[level].choice_count
+    assert {plan.right, FALSE_ALARM_TEXT} <= {*plan.choice_texts}
+    assert [batch.affected for batch in plan.batches][:2] == [False, False]
+    assert any(batch.affected for batch in plan_lab_drill(seed, level, batches=1).batches)
 
 
-@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+@pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 def test_the_debrief_says_why_each_wrong_answer_is_wrong(seed: int) -> None:
     about, plan = build_spec(seed), plan_lab_drill(seed, 3)
-    wrong = [choice.id for choice in plan.choices if choice.id not in (plan.right_id, FALSE_ALARM.id)]
-    assert all(why_not(about, answer) for answer in wrong)
+    wrong = [choice.id for choice in plan.choices if choice.id not in (plan.root_cause_id, FALSE_ALARM.id)]
+    assert all(explain_wrong_diagnosis(about, answer) for answer in wrong)
     assert about.drill.right == plan.right
 
 
-@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+@pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 def test_no_hint_gives_away_the_answer(seed: int) -> None:
     about = build_spec(seed)
     assert len({*about.drill.hints}) == 3

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from scenarios.drill.lab.faults import pick_fault, plan_lab_drill
-from tests.scenarios.drill.lab.seeds import SEEDS
+from tests.scenarios.drill.lab.seeds import SEED_COUNT
 from tests.scenarios.faultline_runs import faultline
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
@@ -20,7 +20,7 @@ def _own_state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-@pytest.mark.parametrize("seed", SEEDS.values(), ids=SEEDS)
+@pytest.mark.parametrize("seed", SEED_COUNT.values(), ids=SEED_COUNT)
 def test_each_fault_raises_an_alert_and_persists(seed: int, tmp_path: Path) -> None:
     script = tmp_path / "nothing.txt"
     script.write_text("")
@@ -46,16 +46,18 @@ def run_script(tmp_path: Path, seed: int, *lines: str) -> tuple[int, dict[str, o
 
 
 def test_repair_of_the_faulty_component_fixes_it(tmp_path: Path) -> None:
-    code, found = run_script(tmp_path, SEEDS["hung-3"], "at 12 set repair yes")
+    code, found = run_script(tmp_path, SEED_COUNT["hung-3"], "at 12 set repair yes")
     assert code == 0, found
     assert found["score"]["total"] >= 85  # type: ignore[index]
     assert found["log"]["deeds"][-1]["effect"] == "repair crew: fault repaired"  # type: ignore[index]
 
 
 def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
-    seed = SEEDS["hung-1"]
+    seed = SEED_COUNT["hung-1"]
     plan = plan_lab_drill(seed, 2)
-    wrong = next(choice.id for choice in plan.choices if choice.id.startswith("hung_") and choice.id != plan.right_id)
+    wrong = next(
+        choice.id for choice in plan.choices if choice.id.startswith("hung_") and choice.id != plan.root_cause_id
+    )
     script = tmp_path / "wrong.txt"
     script.write_text(f"at 4 take\nat 8 diagnose {wrong}\nat 10 set repair yes")
     code, found = faultline(*OPTIONS, "--seed", str(seed), "--batches", "6", "--script", str(script))
@@ -69,7 +71,7 @@ def test_repair_of_another_component_finds_nothing(tmp_path: Path) -> None:
     [("stopped-1", "restart"), ("killed-1", "restart"), ("far-1", "set transfer"), ("hung-1", "set replace")],
 )
 def test_alternative_mitigations_also_work(tmp_path: Path, kind: str, lever: str) -> None:
-    node = pick_fault(SEEDS[kind]).nodes[0]
+    node = pick_fault(SEED_COUNT[kind]).nodes[0]
     target = next(other for other in ("n1", "n2") if other != node) if lever == "set transfer" else node
-    code, found = run_script(tmp_path, SEEDS[kind], f"at 12 {lever} {target}")
+    code, found = run_script(tmp_path, SEED_COUNT[kind], f"at 12 {lever} {target}")
     assert code == 0, found

@@ -14,7 +14,7 @@ def observed(view, events):
     observer = LabObserver()
     observer.begin(view)
     observer.update(fold_all(view, events))
-    return [(line.process, line.text) for line in observer.snapshot().lines if not line.steady]
+    return [(line.process, line.text) for line in observer.snapshot().lines if not line.is_periodic]
 
 
 def change(view, state, pid=4242, epoch=None):

@@ -19,12 +19,13 @@ from tests.tui.running_app import painted, text_of
 from tui.app import DashboardOptions, FaultlineApp
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.run import DrillOptions, DrillRun
+from tui.modes.drill.state import CONSOLE_SCREEN
 from tui.modes.drill.view import DrillView
 
 pytestmark = [pytest.mark.processes, pytest.mark.slow, pytest.mark.timeout(300)]
 
 CARD = load("stale-lock-holder").card
-SEED = next(seed for seed in range(100) if plan_incident_drill(CARD, load_specs(), seed, 2).batches[2].struck)
+SEED = next(seed for seed in range(100) if plan_incident_drill(CARD, load_specs(), seed, 2).batches[2].affected)
 
 
 async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
@@ -36,7 +37,7 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     app = FaultlineApp(
         IdleSession(),
         EMPTY,
-        ui_state(screen="desk", lab=False),
+        ui_state(screen=CONSOLE_SCREEN, lab=False),
         staging=DashboardOptions([DrillMode(drill)], begin=begin),
     )
     changed = asyncio.Event()
@@ -50,22 +51,22 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
     async with app.run_test(size=(120, 36)) as pilot:
         await until(lambda view: view.pages)
         await pilot.press("a", "m")
-        place = next(i for i, lever in enumerate(app.store.get(DrillView).levers) if lever.name == "fencing")
-        await pilot.press(*["down"] * place, "right", "enter")
-        await pilot.press("d", "abcdefgh"[app.store.get(DrillView).answers.index(CARD.drill.right)], "enter")
+        position = next(i for i, setting in enumerate(app.store.get(DrillView).settings) if setting.name == "fencing")
+        await pilot.press(*["down"] * position, "right", "enter")
+        await pilot.press("d", "abcdefgh"[app.store.get(DrillView).root_causes.index(CARD.drill.right)], "enter")
         await until(lambda view: view.recovered)
         assert CARD.slug not in "".join(
-            text_of(app, pane) for pane in ("title", "pulse", "page", "changes", "log", "narrator", "status")
+            text_of(app, pane) for pane in ("title", "pulse", "alerts", "changes", "log", "narrator", "status")
         )
         await pilot.press("D", "enter", *"asleep", "enter")
         await until(lambda view: view.debrief)
         await painted(pilot)
         assert "root cause identified" in text_of(app, "narrator")
-        assert "pause w1" in text_of(app, "happened")
-        assert "Your summary asleep" in " ".join(text_of(app, "lesson").split())
+        assert "pause w1" in text_of(app, "debrief_timeline")
+        assert "Your summary asleep" in " ".join(text_of(app, "root_cause").split())
         assert not app.complaints
-    assert drill.last is not None
-    assert drill.last.succeeded
+    assert drill.last_saved is not None
+    assert drill.last_saved.succeeded
     assert len([*(tmp_path / "drills").glob("*.json")]) == 1
     await drill.close()
 
@@ -73,11 +74,11 @@ async def test_drill_is_resolved_by_keys(tmp_path: Path) -> None:
 async def test_quitting_mid_drill_cleans_up(tmp_path: Path) -> None:
     drill = DrillRun(DrillOptions(CARD, 2, 0, SEED, 0.5, {}, tmp_path / "runs", tmp_path / "drills", None, blind=True))
     seen = asyncio.Event()
-    drill.changed = lambda view: seen.set() if view.batches and view.batches[-1].seen.processes else None
+    drill.changed = lambda view: seen.set() if view.batches and view.batches[-1].observation.processes else None
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(drill.play())
         await seen.wait()
-        pids = [process.pid for process in drill.view.batches[-1].seen.processes]
+        pids = [process.pid for process in drill.view.batches[-1].observation.processes]
         await drill.close()
     assert not any(map(_lives, pids))
     assert not [*(tmp_path / "drills").iterdir()]
@@ -104,11 +105,11 @@ async def test_restart_key_restarts_process(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(drill.play())
         await until(1)
-        drill.give("restart payd")
+        drill.execute("restart payd")
         await until(2)
         assert [change.text for change in drill.view.changes] == ["restarted payd"]
         await drill.close()
 
 
 def _processes(view: DrillView) -> tuple[ObservedProcess, ...]:
-    return view.batches[-1].seen.processes if view.batches else ()
+    return view.batches[-1].observation.processes if view.batches else ()

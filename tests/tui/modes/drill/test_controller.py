@@ -13,12 +13,23 @@ from msgspec.structs import replace
 from cluster.telemetry.view import EMPTY
 from scenarios.drill.observations import Change
 from tests.tui.builders import MODES, build_context, keys_in_scope, ui_state
-from tests.tui.drill_views import ACTED, LOST, PAGING, PLAN, QUIET, RECOVERED, STARTING, TAKEN, FakeDrill, debriefed
+from tests.tui.drill_views import (
+    ACKNOWLEDGED,
+    LOST,
+    MITIGATED,
+    PAGING,
+    PLAN,
+    QUIET,
+    RECOVERED,
+    STARTING,
+    FakeDrill,
+    debriefed,
+)
 from tests.tui.row_text import joined_text
 from tui.modes.drill.mode import DrillMode
 from tui.modes.drill.panes import log, status
-from tui.modes.drill.panes.marks import older_batch
-from tui.modes.drill.state import DrillState
+from tui.modes.drill.panes.rendering import older_batch
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
 from tui.modes.drill.view import CHANGES_PANE, DEBRIEF_PANES, LOG_PANE, PANES, PROCESSES_PANE, DrillView
 from tui.shell import reducer as r
 from tui.shell.footer import key_rows
@@ -32,7 +43,7 @@ class Driver:
 
     def __init__(self, view: DrillView) -> None:
         self.drill = FakeDrill(view)
-        self.store = Store(EMPTY, ui_state(screen="desk", lab=False))
+        self.store = Store(EMPTY, ui_state(screen=CONSOLE_SCREEN, lab=False))
         self.notices: list[str] = []
         self.opened: list[str] = []
         self.keyboard = Keyboard(build_context(self.store, self, DrillMode(self.drill)))
@@ -48,7 +59,7 @@ class Driver:
         return self.store.ui
 
     @property
-    def desk(self) -> DrillState:
+    def state(self) -> DrillState:
         return self.ui.of(DrillState)
 
     # ---- Dashboard protocol
@@ -89,10 +100,10 @@ def keys_of(driver: Driver, width: int = 200) -> str:
 def test_ack_key_acknowledges_page() -> None:
     driver = Driver(PAGING)
     driver.press("a")
-    assert driver.drill.given == ["take"]
+    assert driver.drill.commands == ["ack"]
 
 
-@pytest.mark.parametrize("view", [PAGING, TAKEN], ids=["paged", "acknowledged"])
+@pytest.mark.parametrize("view", [PAGING, ACKNOWLEDGED], ids=["paged", "acknowledged"])
 def test_footer_offers_hint_at_80_columns(view: DrillView) -> None:
     assert "h Hint" in keys_of(Driver(view), 80)
 
@@ -103,7 +114,7 @@ def test_new_pages_ring_bell_until_acknowledged() -> None:
     driver.drill.changed(PAGING)
     driver.drill.changed(replace(PAGING, now_s=47.0))
     assert driver.opened == ["bell"]
-    driver.drill.changed(replace(TAKEN, pages=(*TAKEN.pages, *TAKEN.pages)))
+    driver.drill.changed(replace(ACKNOWLEDGED, pages=(*ACKNOWLEDGED.pages, *ACKNOWLEDGED.pages)))
     assert driver.opened == ["bell"]
 
 
@@ -112,110 +123,110 @@ def test_inapplicable_keys_show_notice_and_are_hidden() -> None:
     assert "a Ack" not in keys_of(driver)
     assert "D Resolve" not in keys_of(driver)
     driver.press("a", "D")
-    assert driver.drill.given == []
-    assert driver.notices == ["take: you have not been paged yet", "you have not been paged yet"]
+    assert driver.drill.commands == []
+    assert driver.notices == ["ack: you have not been paged yet", "you have not been paged yet"]
     assert "a Ack" in keys_of(Driver(PAGING))
 
 
 def test_letter_selects_diagnosis_and_enter_submits_it() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("d", "c")
-    assert (driver.desk.asks, driver.desk.chosen) == ("diagnose", 2)
+    assert (driver.state.dialog, driver.state.dialog_index) == ("diagnose", 2)
     driver.press("down", "enter")
-    assert driver.drill.given == ["diagnose D"]
+    assert driver.drill.commands == ["diagnose D"]
     assert driver.notices == ["diagnosis submitted; you can change it at any time"]
-    assert (driver.ui.screen, driver.desk.asks, driver.ui.pane) == ("desk", "", 1)
+    assert (driver.ui.screen, driver.state.dialog, driver.ui.pane) == (CONSOLE_SCREEN, "", 1)
 
 
 def test_dialog_preselects_submitted_diagnosis() -> None:
-    driver = Driver(ACTED)
+    driver = Driver(MITIGATED)
     driver.press("d")
-    assert PLAN.answers[driver.desk.chosen] == PLAN.right
+    assert PLAN.choice_texts[driver.state.dialog_index] == PLAN.right
 
 
 def test_escape_closes_dialog_and_restores_focus() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "m", "down", "right", "escape")
-    assert driver.drill.given == []
-    assert (driver.desk.asks, driver.ui.pane) == ("", LOG_PANE)
+    assert driver.drill.commands == []
+    assert (driver.state.dialog, driver.ui.pane) == ("", LOG_PANE)
 
 
 def test_dialog_changes_setting() -> None:
-    driver = Driver(TAKEN)
-    place = next(i for i, lever in enumerate(TAKEN.levers) if lever.name == "fencing")
-    driver.press("m", *["down"] * place)
+    driver = Driver(ACKNOWLEDGED)
+    index = next(i for i, setting in enumerate(ACKNOWLEDGED.settings) if setting.name == "fencing")
+    driver.press("m", *["down"] * index)
     driver.press("enter")
     assert "already" in driver.notices[-1]
     driver.press("right", "enter")
-    assert driver.drill.given == ["set fencing on"]
+    assert driver.drill.commands == ["mitigate fencing on"]
 
 
 def test_dialog_changes_several_settings_in_a_row() -> None:
-    driver = Driver(TAKEN)
-    places = {lever.name: i for i, lever in enumerate(TAKEN.levers)}
-    driver.press("m", *["down"] * places["fencing"], "right", "space")
-    assert driver.desk.asks == "act"
-    driver.press(*["up"] * len(places), *["down"] * places["watchdog"], "right", "enter")
-    assert (driver.drill.given, driver.desk.asks) == (["set fencing on", "set watchdog on"], "")
+    driver = Driver(ACKNOWLEDGED)
+    indexes = {setting.name: i for i, setting in enumerate(ACKNOWLEDGED.settings)}
+    driver.press("m", *["down"] * indexes["fencing"], "right", "space")
+    assert driver.state.dialog == "mitigate"
+    driver.press(*["up"] * len(indexes), *["down"] * indexes["watchdog"], "right", "enter")
+    assert (driver.drill.commands, driver.state.dialog) == (["mitigate fencing on", "mitigate watchdog on"], "")
     driver.press("d", "space")
-    assert len(driver.drill.given) == 2, "an answer is given by enter alone"
+    assert len(driver.drill.commands) == 2, "an answer is given by enter alone"
 
 
 def test_resolve_asks_for_confirmation() -> None:
     driver = Driver(RECOVERED)
     driver.press("D")
-    assert driver.drill.given == []
+    assert driver.drill.commands == []
     driver.press("enter")
-    assert driver.drill.given == ["over"]
+    assert driver.drill.commands == ["resolve"]
     assert driver.notices == ["resolve: pending: the running batch must also be clean"]
 
 
 def test_resolve_prompts_for_missing_summary() -> None:
-    driver = Driver(replace(RECOVERED, words=""))
+    driver = Driver(replace(RECOVERED, summary=""))
     driver.press("D", "enter")
-    assert driver.drill.given == []
+    assert driver.drill.commands == []
     assert "root cause" in driver.ui.prompt.preview[0].text  # type: ignore[union-attr]
     driver.press("escape", "enter", *"asleep", "enter")
-    assert driver.drill.given == ["note asleep", "over"]
-    silent = Driver(replace(RECOVERED, words=""))
+    assert driver.drill.commands == ["note asleep", "resolve"]
+    silent = Driver(replace(RECOVERED, summary=""))
     silent.press("D", "enter", "enter")
-    assert (silent.drill.given, silent.desk.asks) == (["over"], "")
+    assert (silent.drill.commands, silent.state.dialog) == (["resolve"], "")
 
 
 def test_hint_asks_for_confirmation_and_appears_above_alert() -> None:
     driver = Driver(QUIET)
     assert "h Hint" not in keys_of(driver)
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("h", "escape", "h")
-    assert driver.drill.given == []
+    assert driver.drill.commands == []
     driver.press("enter")
-    assert driver.drill.given == ["hint"]
+    assert driver.drill.commands == ["hint"]
 
 
 def test_unbound_key_closes_dialog_without_requesting_hint() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     for key, opens in (
         ("d", "diagnose"),
-        ("m", "act"),
+        ("m", "mitigate"),
         ("h", "hint"),
         ("down", ""),
         ("tab", ""),
         ("x", ""),
-        ("D", "over"),
+        ("D", "resolve"),
     ):
         driver.press("h", key)
-        assert driver.desk.asks == opens, key
+        assert driver.state.dialog == opens, key
         driver.press("escape", "escape", "escape")
     driver.press("h", "slash")
-    assert (driver.desk.asks, driver.ui.prompt is not None) == ("", True)
+    assert (driver.state.dialog, driver.ui.prompt is not None) == ("", True)
     driver.press("escape", "m", "right", "d")
-    assert driver.desk.asks == "diagnose"
+    assert driver.state.dialog == "diagnose"
     driver.press("h", "enter")
-    assert driver.drill.given == ["diagnose H"], "there it is a letter"
+    assert driver.drill.commands == ["diagnose H"], "there it is a letter"
 
 
 def test_hint_cost_is_shown_before_and_after() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("h")
     assert "enter Show hint" in keys_of(driver)
     driver.press("enter")
@@ -223,83 +234,83 @@ def test_hint_cost_is_shown_before_and_after() -> None:
 
 
 def test_summary_is_entered_from_diagnosis_dialog() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("d", "w", *"w1", "space", *"slept", "enter")
-    assert driver.drill.given in (["note w1slept"], ["note w1 slept"])
-    assert driver.desk.asks == "diagnose"
+    assert driver.drill.commands in (["note w1slept"], ["note w1 slept"])
+    assert driver.state.dialog == "diagnose"
 
 
 def test_log_filters_while_typing_and_enter_follows_order() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("slash", *"order-1003")
     found = log.lines(driver.store.get(DrillView), driver.ui)
     assert found
     assert all("order-1003" in line.text for line in found)
     driver.press("enter", "escape")
     assert (driver.ui.filter, driver.ui.pane) == ("", LOG_PANE)
-    place = next(
+    index = next(
         i for i, line in enumerate(log.lines(driver.store.get(DrillView), driver.ui)) if "order-1005" in line.text
     )
-    driver.store.act(r.StateChanged(replace(driver.desk, row=place)))
+    driver.store.act(r.StateChanged(replace(driver.state, log_index=index)))
     driver.press("enter")
     assert driver.ui.filter == "order-1005"
 
 
 def test_pin_key_pins_file_of_selected_line() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("e")
-    assert (driver.drill.given, driver.ui.pane) == ([], LOG_PANE)
+    assert (driver.drill.commands, driver.ui.pane) == ([], LOG_PANE)
     driver.press("up", "up", "e")
     line = log.line(driver.store.get(DrillView), driver.ui)
     assert line is not None
-    assert driver.drill.given == [f"pin {line.file}"]
+    assert driver.drill.commands == [f"pin {line.file}"]
 
 
 def test_follow_needs_selected_line() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("slash", *"nowhere", "enter", "enter")
     assert driver.notices == ["no log line selected"]
 
 
 def test_home_and_end_select_first_and_last_line() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "home")
     assert log.selected_index(driver.store.get(DrillView), driver.ui) == 0
     driver.press("down", "end")
-    assert (driver.desk.row, driver.desk.batch) == (-1, 0), "it follows what is still written"
+    assert (driver.state.log_index, driver.state.batch) == (-1, 0), "it follows what is still written"
     assert Driver(STARTING).press("tab", "tab", "home", "end").pane == LOG_PANE, "before anything is written, too"
 
 
 def test_enter_on_process_filters_log() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.store.note(pane=PROCESSES_PANE)
     driver.press("down", "enter")
-    assert driver.desk.process
-    assert {line.process for line in log.lines(driver.store.get(DrillView), driver.ui)} <= {driver.desk.process}
+    assert driver.state.process_filter
+    assert {line.process for line in log.lines(driver.store.get(DrillView), driver.ui)} <= {driver.state.process_filter}
 
 
 def test_restart_needs_selected_process() -> None:
-    driver = Driver(ACTED)
+    driver = Driver(MITIGATED)
     driver.press("r")
-    assert (driver.drill.given, driver.ui.pane) == ([], PROCESSES_PANE)
+    assert (driver.drill.commands, driver.ui.pane) == ([], PROCESSES_PANE)
     driver.press("down", "r")
-    assert driver.drill.given == [f"restart {ACTED.batches[-1].seen.processes[1].name}"]
+    assert driver.drill.commands == [f"restart {MITIGATED.batches[-1].observation.processes[1].name}"]
 
 
 def test_earlier_batch_can_be_opened_and_left() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("left", "left", "left")
-    assert driver.desk.batch == 1
-    assert driver.drill.given == ["read 2", "read 1", "read 1"]
+    assert driver.state.batch == 1
+    assert driver.drill.commands == ["read 2", "read 1", "read 1"]
     driver.press("escape")
-    assert driver.desk.batch == 0
+    assert driver.state.batch == 0
 
 
 def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "up", "enter")
-    assert (driver.desk.batch, driver.ui.filter) == (3, "order-1003")
-    driver.drill.changed(ACTED)
+    assert (driver.state.batch, driver.ui.filter) == (3, "order-1003")
+    driver.drill.changed(MITIGATED)
     assert older_batch(driver.store.get(DrillView), driver.ui) == 3
     assert "esc all lines" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 120, 1))
     driver.press("tab", "tab")
@@ -309,8 +320,8 @@ def test_older_batch_is_labeled_and_escape_leaves_it_from_process_pane() -> None
 
 
 def test_scrolling_stops_at_end_of_text() -> None:
-    often = tuple(replace(TAKEN.pages[0], at_s=44.0 + k) for k in range(9))
-    for driver in (Driver(replace(TAKEN, pages=often)), Driver(debriefed())):
+    often = tuple(replace(ACKNOWLEDGED.pages[0], at_s=44.0 + k) for k in range(9))
+    for driver in (Driver(replace(ACKNOWLEDGED, pages=often)), Driver(debriefed())):
         driver.press("end")
         last = driver.ui.scroll
         assert last > 0
@@ -319,15 +330,15 @@ def test_scrolling_stops_at_end_of_text() -> None:
 
 
 def test_action_result_is_shown_as_notice() -> None:
-    driver = Driver(TAKEN)
-    driver.drill.give = lambda line: "applies from the next batch"  # type: ignore[method-assign]
-    place = next(i for i, lever in enumerate(TAKEN.levers) if lever.name == "watchdog")
-    driver.press("m", *["down"] * place, "right", "enter")
+    driver = Driver(ACKNOWLEDGED)
+    driver.drill.execute = lambda line: "applies from the next batch"  # type: ignore[method-assign]
+    index = next(i for i, setting in enumerate(ACKNOWLEDGED.settings) if setting.name == "watchdog")
+    driver.press("m", *["down"] * index, "right", "enter")
     assert driver.notices == ["mitigate watchdog on: applies from the next batch"]
 
 
 def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "up", "enter")
     assert "esc" in joined_text(status.rows(driver.store.get(DrillView), driver.ui, 80, 1))
     driver.press("m")
@@ -336,15 +347,19 @@ def test_status_line_hides_console_keys_while_dialog_is_open() -> None:
 
 def test_older_changes_and_alerts_are_reachable() -> None:
     driver = Driver(
-        replace(ACTED, pages=ACTED.pages * 4, changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3)))
+        replace(
+            MITIGATED,
+            pages=MITIGATED.pages * 4,
+            changes=tuple(Change(float(k), "you", f"ttl_ms={k}") for k in range(3)),
+        )
     )
     driver.press("down")
     assert driver.ui.scroll == 1
     driver.store.note(pane=CHANGES_PANE, scroll=0)
     driver.press("up")
-    assert driver.desk.name == "1.0 ttl_ms=1"
+    assert driver.state.selected_name == "1.0 ttl_ms=1"
     driver.press("down", "down")
-    assert driver.desk.name == "2.0 ttl_ms=2"
+    assert driver.state.selected_name == "2.0 ttl_ms=2"
 
 
 @pytest.mark.parametrize(
@@ -353,45 +368,45 @@ def test_older_changes_and_alerts_are_reachable() -> None:
         ("ack", ["ack"], ""),
         ("resolve", ["resolve"], ""),
         ("status", ["status"], ""),
-        ("mitigate", [], "act"),
+        ("mitigate", [], "mitigate"),
         ("causes", [], "diagnose"),
     ],
 )
 def test_command_line_accepts_standard_commands(line: str, given: list[str], dialog: str) -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("colon", *line, "enter")
-    assert (driver.drill.given, driver.desk.asks) == (given, dialog)
+    assert (driver.drill.commands, driver.state.dialog) == (given, dialog)
 
 
 def test_command_line_accepts_line_mode_commands() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     for line in ("log w1 charge", "ps", "set fencing on"):
         driver.press("colon")
-        for sign in line:
-            driver.keyboard.press("space" if sign == " " else sign, sign)
+        for character in line:
+            driver.keyboard.press("space" if character == " " else character, character)
         driver.press("enter")
-    assert (driver.desk.process, driver.ui.filter, driver.ui.pane) == ("w1", "charge", PROCESSES_PANE)
-    assert driver.drill.given == ["set fencing on"]
+    assert (driver.state.process_filter, driver.ui.filter, driver.ui.pane) == ("w1", "charge", PROCESSES_PANE)
+    assert driver.drill.commands == ["set fencing on"]
 
 
 def test_debrief_opens_after_drill_and_offers_another() -> None:
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("d")
     driver.drill.changed(debriefed())
-    assert (driver.ui.screen, driver.desk.asks) == ("debrief", "")
+    assert (driver.ui.screen, driver.state.dialog) == ("debrief", "")
     driver.press("W", "A")
-    assert driver.drill.given == ["post-mortem", "play"]
+    assert driver.drill.commands == ["post-mortem", "play"]
     assert driver.notices == ["wrote postmortem.md"]
 
 
 def test_failed_drill_can_be_restarted() -> None:
     driver = Driver(LOST)
     driver.press("A")
-    assert driver.drill.given == ["play"]
+    assert driver.drill.commands == ["play"]
 
 
 def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
-    for ui in (Driver(TAKEN).ui, Driver(TAKEN).press("d"), Driver(debriefed()).ui):
+    for ui in (Driver(ACKNOWLEDGED).ui, Driver(ACKNOWLEDGED).press("d"), Driver(debriefed()).ui):
         assert MODES.current(ui).name == "drill"
         keys = [key for action in keys_in_scope(ui) for key in action.keys]
         assert sorted(keys) == sorted(set(keys))
@@ -400,23 +415,23 @@ def test_drill_keys_are_unambiguous_and_cannot_open_incident_list() -> None:
 
 def test_selected_batch_stays_when_next_batch_starts() -> None:
     """The log is reloaded from the batch's files. Escape returns to the newest batch."""
-    driver = Driver(TAKEN)
+    driver = Driver(ACKNOWLEDGED)
     driver.press("tab", "tab", "up")
-    assert driver.desk.batch == 3
-    older = tuple(replace(batch, seen=replace(batch.seen, lines=())) for batch in TAKEN.batches)
-    driver.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
-    driver.drill.changed(replace(TAKEN, batches=(*older, ACTED.batches[-1])))
-    assert driver.drill.given == ["read 3"]
-    assert driver.desk.batch == 3
+    assert driver.state.batch == 3
+    older = tuple(replace(batch, observation=replace(batch.observation, lines=())) for batch in ACKNOWLEDGED.batches)
+    driver.drill.changed(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
+    driver.drill.changed(replace(ACKNOWLEDGED, batches=(*older, MITIGATED.batches[-1])))
+    assert driver.drill.commands == ["read 3"]
+    assert driver.state.batch == 3
     driver.press("escape")
-    assert driver.desk.batch == 0
+    assert driver.state.batch == 0
 
 
 def test_selection_follows_metric_when_order_changes() -> None:
     driver = Driver(QUIET)
     driver.press("tab", "down", "down")
-    name = driver.desk.name
-    driver.drill.changed(TAKEN)
-    assert driver.desk.name == name
+    name = driver.state.selected_name
+    driver.drill.changed(ACKNOWLEDGED)
+    assert driver.state.selected_name == name
     driver.press("enter")
     assert driver.ui.filter == name

@@ -8,41 +8,41 @@ import pytest
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from scenarios.drill.impact import Impact
 from scenarios.drill.observations import BatchObservation, Change, ObservedLine, ObservedProcess
+from scenarios.drill.rating import Rating
 from tests.tui.builders import MODES, ui_state, with_fields
-from tests.tui.drill_views import ACTED, CARD, MOMENTS, PAGING, QUIET, RECOVERED, TAKEN, batches, debriefed
+from tests.tui.drill_views import ACKNOWLEDGED, CARD, MITIGATED, MOMENTS, PAGING, QUIET, RECOVERED, batches, debriefed
 from tests.tui.row_text import joined_text
 from tui.modes.drill.panes import changes, console_narrator, log, metrics, mitigations, timeline
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.screens import DebriefScreen
-from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import LOG_PANE, PANES, Batch, DrillView, Hint, Mitigation, SettingEffect
+from tui.modes.drill.state import CONSOLE_SCREEN, DrillState
+from tui.modes.drill.view import LOG_PANE, PANES, Batch, BatchState, DrillView, Hint, Mitigation, SettingEffect
 from tui.widgets.themes import THEMES, ThemeStyles
 
-BARS = ("desk_title", "batches", "desk_sentence", "desk_status", "debrief_sentence")
-AFTERWARDS = tuple(pane.name for pane in DebriefScreen.PANES)
+BARS = ("drill_title", "batches", "console_narrator", "drill_status", "debrief_narrator")
+DEBRIEF_PANES = tuple(pane.name for pane in DebriefScreen.PANES)
 SIZES = ((118, 12), (40, 3), (1, 1))
 MORE_SIZES = ((200, 50), (78, 16), (7, 2))
-AT_DESK = ui_state(screen="desk", pane=LOG_PANE)
+CONSOLE = ui_state(screen=CONSOLE_SCREEN, pane=LOG_PANE)
 UIS = {
-    "plain": AT_DESK,
-    "ascii": replace(AT_DESK, ascii=True),
-    "searching": with_fields(AT_DESK, DrillState(process="w1", row=3), filter="order-1003"),
-    "nothing found": replace(AT_DESK, filter="no such text"),
-    "figures": with_fields(AT_DESK, DrillState(name="payd charged"), pane=2),
-    "processes": with_fields(AT_DESK, DrillState(name="w1", batch=1), pane=5),
-    "diagnosing": with_fields(AT_DESK, DrillState(asks="diagnose", chosen=7)),
-    "acting": with_fields(AT_DESK, DrillState(asks="act", chosen=1, value="on")),
-    "hint": with_fields(AT_DESK, DrillState(asks="hint")),
-    "over": with_fields(AT_DESK, DrillState(asks="over")),
+    "plain": CONSOLE,
+    "ascii": replace(CONSOLE, ascii=True),
+    "searching": with_fields(CONSOLE, DrillState(process_filter="w1", log_index=3), filter="order-1003"),
+    "nothing found": replace(CONSOLE, filter="no such text"),
+    "batch_metrics": with_fields(CONSOLE, DrillState(selected_name="payd charged"), pane=2),
+    "processes": with_fields(CONSOLE, DrillState(selected_name="w1", batch=1), pane=5),
+    "diagnosing": with_fields(CONSOLE, DrillState(dialog="diagnose", dialog_index=7)),
+    "acting": with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=1, dialog_value="on")),
+    "hint": with_fields(CONSOLE, DrillState(dialog="hint")),
+    "resolve": with_fields(CONSOLE, DrillState(dialog="resolve")),
 }
 
 
 @pytest.mark.parametrize(
     "sizes", [SIZES, pytest.param(MORE_SIZES, marks=pytest.mark.exhaustive)], ids=["basic", "more"]
 )
-@pytest.mark.parametrize("name", [*PANES, "desk_question", *BARS, *AFTERWARDS])
+@pytest.mark.parametrize("name", [*PANES, "console_dialog", *BARS, *DEBRIEF_PANES])
 def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...]) -> None:
     sheets = [ThemeStyles(theme) for theme in THEMES]
     for moment, view in MOMENTS.items():
@@ -59,7 +59,7 @@ def test_rows_fit_and_have_styles(name: str, sizes: tuple[tuple[int, int], ...])
                     assert all(sheet.known(style) for _, style in row for sheet in sheets), (*where, row)
 
 
-@pytest.mark.parametrize("name", [*PANES, "desk_sentence"])
+@pytest.mark.parametrize("name", [*PANES, "console_narrator"])
 def test_no_pane_is_ever_empty(name: str) -> None:
     for moment, view in MOMENTS.items():
         for kind, ui in UIS.items():
@@ -68,85 +68,97 @@ def test_no_pane_is_ever_empty(name: str) -> None:
 
 def test_panes_do_not_reveal_incident_before_debrief() -> None:
     """The candidate diagnoses are visible, but nothing marks the correct one."""
-    told = "\n".join(
+    result = "\n".join(
         joined_text(MODES.load_selector(name)(view, ui, 118, 60))
-        for name in (*PANES, "desk_question", *BARS)
+        for name in (*PANES, "console_dialog", *BARS)
         for moment, view in MOMENTS.items()
         if view.debrief is None
         for ui in UIS.values()
     )
     for secret in (CARD.slug, CARD.scenario.title, CARD.drill.lesson[:40], "pause w1", "canonical", "broken"):
-        assert secret.lower() not in told.lower(), secret
-    assert CARD.slug in joined_text(MODES.load_selector("desk_title")(debriefed(), AT_DESK, 118, 1))
+        assert secret.lower() not in result.lower(), secret
+    assert CARD.slug in joined_text(MODES.load_selector("drill_title")(debriefed(), CONSOLE, 118, 1))
 
 
 def test_latest_hint_appears_above_alert_with_author() -> None:
-    told = joined_text(
-        MODES.load_selector("page")(
-            replace(TAKEN, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), AT_DESK, 78, 9
+    result = joined_text(
+        MODES.load_selector("alerts")(
+            replace(ACKNOWLEDGED, hints=(Hint("who slept?"), Hint("look at w1", "instructor"))), CONSOLE, 78, 9
         )
     )
-    assert told.index("Instructor: look at w1") < told.index(TAKEN.pages[0].name) < told.index("Hint: who slept?")
+    assert (
+        result.index("Instructor: look at w1")
+        < result.index(ACKNOWLEDGED.pages[0].name)
+        < result.index("Hint: who slept?")
+    )
 
 
 def test_alert_clears_after_clean_batch_and_fires_again() -> None:
-    assert "▲ DuplicateCharges" in joined_text(MODES.load_selector("page")(ACTED, AT_DESK, 78, 5))
+    assert "▲ DuplicateCharges" in joined_text(MODES.load_selector("alerts")(MITIGATED, CONSOLE, 78, 5))
     assert "✓ DuplicateCharges 1:20 ago, batch 3 cleared in batch 6" in joined_text(
-        MODES.load_selector("page")(RECOVERED, AT_DESK, 78, 5)
+        MODES.load_selector("alerts")(RECOVERED, CONSOLE, 78, 5)
     )
     again = replace(RECOVERED, pages=(*RECOVERED.pages, replace(RECOVERED.pages[0], at_s=122.0, batch=7)))
     assert "▲ DuplicateCharges 0:02 ago, batch 7 first page acked after 0:06" in joined_text(
-        MODES.load_selector("page")(again, AT_DESK, 78, 5)
+        MODES.load_selector("alerts")(again, CONSOLE, 78, 5)
     )
 
 
 def test_overflowing_settings_are_counted() -> None:
-    def told(chosen: int, height: int) -> str:
+    def result(chosen: int, height: int) -> str:
         return joined_text(
-            MODES.load_selector("desk_question")(
-                TAKEN, with_fields(AT_DESK, DrillState(asks="act", chosen=chosen)), 78, height
+            MODES.load_selector("console_dialog")(
+                ACKNOWLEDGED, with_fields(CONSOLE, DrillState(dialog="mitigate", dialog_index=chosen)), 78, height
             )
         )
 
-    last = len(TAKEN.levers) - 1
-    assert "↑↓" not in told(0, 30)
-    assert "↑↓ 2 more below" in told(0, 9)
-    assert "above" in told(last, 9)
-    assert TAKEN.levers[last].name in told(last, 9)
+    last = len(ACKNOWLEDGED.settings) - 1
+    assert "↑↓" not in result(0, 30)
+    assert "↑↓ 2 more below" in result(0, 9)
+    assert "above" in result(last, 9)
+    assert ACKNOWLEDGED.settings[last].name in result(last, 9)
 
 
 def test_score_components_add_up_with_hints() -> None:
-    told = debriefed().debrief
-    assert told is not None
+    result = debriefed().debrief
+    assert result is not None
     hinted = joined_text(
-        MODES.load_selector("points")(replace(debriefed(), debrief=replace(told, hints_cost=8)), AT_DESK, 46, 20)
+        MODES.load_selector("score")(replace(debriefed(), debrief=replace(result, hint_penalty=8)), CONSOLE, 46, 20)
     )
     assert "hints -8" in hinted
-    assert "hints" not in joined_text(MODES.load_selector("points")(debriefed(), AT_DESK, 46, 20))
+    assert "hints" not in joined_text(MODES.load_selector("score")(debriefed(), CONSOLE, 46, 20))
 
 
 def test_unscored_batch_is_excluded_from_baseline() -> None:
     """Its counts may be too low, which would hide a drop in an affected batch."""
-    struck = next(place for place, batch in enumerate(TAKEN.batches) if batch.state == "harmed")
-    empty = replace(TAKEN.batches[0], state="strained", seen=replace(TAKEN.batches[0].seen, counts={}))
-    view = replace(TAKEN, batches=(*TAKEN.batches[:struck], empty, *TAKEN.batches[struck:]))
-    assert {figure.name: figure.off for figure in metrics.sorted_metrics(view)} == {
-        figure.name: figure.off for figure in metrics.sorted_metrics(TAKEN)
+    first_impacted = next(
+        position for position, batch in enumerate(ACKNOWLEDGED.batches) if batch.state == BatchState.IMPACTED
+    )
+    empty = replace(
+        ACKNOWLEDGED.batches[0],
+        state=BatchState.UNSCORED,
+        observation=replace(ACKNOWLEDGED.batches[0].observation, counts={}),
+    )
+    view = replace(
+        ACKNOWLEDGED, batches=(*ACKNOWLEDGED.batches[:first_impacted], empty, *ACKNOWLEDGED.batches[first_impacted:])
+    )
+    assert {metric.name: metric.deviation for metric in metrics.sorted_metrics(view)} == {
+        metric.name: metric.deviation for metric in metrics.sorted_metrics(ACKNOWLEDGED)
     }
 
 
 def test_metrics_unique_to_affected_batch_sort_first() -> None:
-    first = metrics.sorted_metrics(TAKEN)[0]
-    assert first.off > 0
+    first = metrics.sorted_metrics(ACKNOWLEDGED)[0]
+    assert first.deviation > 0
     assert first.counts[2] > max(first.counts[:2])
-    assert all(figure.off == 0 for figure in metrics.sorted_metrics(QUIET))
+    assert all(metric.deviation == 0 for metric in metrics.sorted_metrics(QUIET))
 
 
 def test_result_of_several_settings_fits_narrow_pane() -> None:
-    told = debriefed().debrief
-    assert told is not None
+    result = debriefed().debrief
+    assert result is not None
     both = replace(
-        told, mitigations=(Mitigation("coordinator=raft, coord_log=replicated", "", "7 → 0 violations", True),)
+        result, mitigations=(Mitigation("coordinator=raft, coord_log=replicated", "", "7 → 0 violations", True),)
     )
     for width in (30, 46, 100):
         assert "7 → 0 violations" in joined_text(
@@ -155,10 +167,14 @@ def test_result_of_several_settings_fits_narrow_pane() -> None:
 
 
 def test_setting_effect_and_reason_share_a_row() -> None:
-    told = debriefed().debrief
-    assert told is not None
-    alone = (SettingEffect("protocol=saga", Impact.MITIGATES, 0, yours=False, why="71% served, 41% unmitigated"),)
-    view = replace(RECOVERED, debrief=replace(told, alone=alone, untouched=7))
+    result = debriefed().debrief
+    assert result is not None
+    alone = (
+        SettingEffect(
+            "protocol=saga", Rating.MITIGATES, 0, was_applied=False, served_note="71% served, 41% unmitigated"
+        ),
+    )
+    view = replace(RECOVERED, debrief=replace(result, setting_effects=alone, unmitigated_violations=7))
     text = joined_text(mitigations.rows(view, ui_state(), 90, 12))
     assert "protocol=saga 0 reduces impact: 71% served, 41% unmitigated" in text
     assert "unmitigated: 7 violations" in text
@@ -167,61 +183,65 @@ def test_setting_effect_and_reason_share_a_row() -> None:
 
 def test_metrics_without_deviation_sort_naturally() -> None:
     counts = {f"s{number} row": 1 for number in (10, 2, 1)}
-    view = replace(QUIET, batches=(replace(QUIET.batches[0], seen=BatchObservation(counts=counts)),))
-    assert [figure.name for figure in metrics.sorted_metrics(view)] == ["s1 row", "s2 row", "s10 row"]
+    view = replace(QUIET, batches=(replace(QUIET.batches[0], observation=BatchObservation(counts=counts)),))
+    assert [metric.name for metric in metrics.sorted_metrics(view)] == ["s1 row", "s2 row", "s10 row"]
 
 
 def test_measure_hint_is_omitted_if_effects_are_not_measurable() -> None:
-    told = debriefed().debrief
-    assert told is not None
+    result = debriefed().debrief
+    assert result is not None
     for measurable in (True, False):
-        view = replace(RECOVERED, debrief=replace(told, alone=(), measurable=measurable))
+        view = replace(RECOVERED, debrief=replace(result, setting_effects=(), measurable=measurable))
         assert ("matrix" in joined_text(mitigations.rows(view, ui_state(), 90, 12))) is measurable
 
 
 def test_earlier_alerts_are_not_truncated() -> None:
     long = "of 22 requests in 3 s 10 were answered, and nobody has told the clients yet"
-    view = replace(TAKEN, pages=(replace(TAKEN.pages[0], says=long), TAKEN.pages[0]))
-    assert long in " ".join(joined_text(MODES.load_selector("page")(view, AT_DESK, 60, 12)).split())
+    view = replace(ACKNOWLEDGED, pages=(replace(ACKNOWLEDGED.pages[0], message=long), ACKNOWLEDGED.pages[0]))
+    assert long in " ".join(joined_text(MODES.load_selector("alerts")(view, CONSOLE, 60, 12)).split())
 
 
 def test_missing_diagnosis_is_not_reported_as_incorrect() -> None:
-    told = debriefed().debrief
-    assert told is not None
+    result = debriefed().debrief
+    assert result is not None
     for answer, says in (
         ("", "no diagnosis"),
         ("another one", "diagnosis was incorrect"),
-        (told.right, "root cause identified"),
+        (result.root_cause, "root cause identified"),
     ):
-        answered = replace(told, diagnosis=answer, is_diagnosis_right=answer == told.right)
+        answered = replace(result, diagnosis=answer, is_diagnosis_correct=answer == result.root_cause)
         assert says in joined_text(
-            MODES.load_selector("debrief_sentence")(replace(debriefed(), debrief=answered), AT_DESK, 200, 2)
+            MODES.load_selector("debrief_narrator")(replace(debriefed(), debrief=answered), CONSOLE, 200, 2)
         )
 
 
 def test_timeline_legend_explains_every_letter() -> None:
     view = debriefed()
     assert view.debrief is not None
-    all_done = replace(view.debrief, batches=(replace(view.debrief.batches[0], deeds="".join(timeline.LETTERS)),))
+    all_done = replace(
+        view.debrief, batches=(replace(view.debrief.batches[0], action_letters="".join(timeline.LETTERS)),)
+    )
     for width in (46, 70, 118):
         text = joined_text(timeline.rows(replace(view, debrief=all_done), ui_state(), width, 20))
         assert all(f"{letter} {meant}" in text for letter, meant in timeline.LETTERS.items())
 
 
 def test_narrow_dialog_shows_when_setting_applies() -> None:
-    view = replace(ACTED, changes=(Change(71.0, "trainee", "coord_log=replicated (from the next batch on)"),))
-    text = " ".join(joined_text(changes.rows(view, AT_DESK, 46, 5)).split())
+    view = replace(MITIGATED, changes=(Change(71.0, "trainee", "coord_log=replicated (from the next batch on)"),))
+    text = " ".join(joined_text(changes.rows(view, CONSOLE, 46, 5)).split())
     assert text == "1:11 you coord_log=replicated (from the next batch on)"
 
 
 MANY = tuple(Change(10.0 * k, "trainee", f"ttl_ms={k}") for k in range(9))
-OFTEN_PAGED = replace(TAKEN, pages=tuple(replace(TAKEN.pages[0], at_s=44.0 + k, says=f"{k} charges") for k in range(9)))
+OFTEN_PAGED = replace(
+    ACKNOWLEDGED, pages=tuple(replace(ACKNOWLEDGED.pages[0], at_s=44.0 + k, message=f"{k} charges") for k in range(9))
+)
 
 
-@pytest.mark.parametrize("pane", ["page", "figures", "changes", "processes"])
+@pytest.mark.parametrize("pane", ["alerts", "batch_metrics", "changes", "processes"])
 def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     view = replace(OFTEN_PAGED, changes=MANY)
-    ui = with_fields(AT_DESK, DrillState(), pane=1 + PANES.index(pane))
+    ui = with_fields(CONSOLE, DrillState(), pane=1 + PANES.index(pane))
     elsewhere = replace(ui, pane=LOG_PANE)
     room = MODES.load_selector(pane)(view, ui, 70, 40)
     assert " more" not in joined_text(room)
@@ -230,40 +250,45 @@ def test_overflowing_rows_are_counted_and_reachable(pane: str) -> None:
     assert re.search(r"\d+ more|\d of \d+, ↑↓ for more", joined_text(cut))
     assert "tab" in joined_text(MODES.load_selector(pane)(view, elsewhere, 70, 4))
     last = {
-        "page": "0 charges",
+        "alerts": "0 charges",
         "changes": "ttl_ms=0",
         "processes": "w2",
-        "figures": metrics.sorted_metrics(view)[-1].name,
+        "batch_metrics": metrics.sorted_metrics(view)[-1].name,
     }[pane]
     assert last not in joined_text(cut)
     assert last in joined_text(
         MODES.load_selector(pane)(
-            view, with_fields(ui, DrillState(name={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20), 70, 4
+            view,
+            with_fields(ui, DrillState(selected_name={"changes": "0.0 ttl_ms=0"}.get(pane, last)), scroll=20),
+            70,
+            4,
         )
     )
 
 
 def test_unscored_batch_is_labeled_and_shows_no_violations() -> None:
-    strained = replace(QUIET, batches=(replace(QUIET.batches[0], state="strained", violations=3), *batches("▸")))
-    assert "1 ? 1 ▸" in joined_text(MODES.load_selector("batches")(strained, AT_DESK, 78, 1))
-    for view in (strained, replace(strained, pages=PAGING.pages, taken_s=50.0)):
-        assert console_narrator.sentence(view, DrillState())[0] == console_narrator.NOT_COUNTED
+    unscored = replace(
+        QUIET, batches=(replace(QUIET.batches[0], state=BatchState.UNSCORED, violations=3), *batches("▸"))
+    )
+    assert "1 ? 1 ▸" in joined_text(MODES.load_selector("batches")(unscored, CONSOLE, 78, 1))
+    for view in (unscored, replace(unscored, pages=PAGING.pages, acknowledged_s=50.0)):
+        assert console_narrator.suggest_next_step(view, DrillState())[0] == console_narrator.UNSCORED_NOTICE
 
 
 def test_selected_log_line_wraps_in_narrow_pane() -> None:
-    found = log.lines(TAKEN, AT_DESK)
-    place = max(range(len(found)), key=lambda i: len(found[i].text))
+    found = log.lines(ACKNOWLEDGED, CONSOLE)
+    position = max(range(len(found)), key=lambda i: len(found[i].text))
     for height in (4, 11):
-        rows = log.rows(TAKEN, with_fields(AT_DESK, DrillState(row=place)), 60, height)
+        rows = log.rows(ACKNOWLEDGED, with_fields(CONSOLE, DrillState(log_index=position)), 60, height)
         assert len(rows) <= height
-        assert " ".join(found[place].text.split()) in joined_text(rows)
+        assert " ".join(found[position].text.split()) in joined_text(rows)
 
 
 def test_follow_tracks_order_across_processes() -> None:
-    place = next(i for i, line in enumerate(log.lines(TAKEN, AT_DESK)) if "order-1003" in line.text)
-    ui = with_fields(AT_DESK, DrillState(row=place))
-    assert log.followable_id(TAKEN, ui) == "order-1003"
-    assert {line.process for line in log.lines(TAKEN, replace(ui, filter="order-1003"))} >= {"w1", "payd"}
+    position = next(i for i, line in enumerate(log.lines(ACKNOWLEDGED, CONSOLE)) if "order-1003" in line.text)
+    ui = with_fields(CONSOLE, DrillState(log_index=position))
+    assert log.followable_id(ACKNOWLEDGED, ui) == "order-1003"
+    assert {line.process for line in log.lines(ACKNOWLEDGED, replace(ui, filter="order-1003"))} >= {"w1", "payd"}
 
 
 def test_following_again_picks_next_id_in_line() -> None:
@@ -274,14 +299,17 @@ def test_following_again_picks_next_id_in_line() -> None:
         ObservedLine(10, "history/payer", "asks id=m3 target=B9"),
     ]
     others = [ObservedLine(20 + k, "history/payer", f"asks id=other-{k}") for k in range(40)]
-    view = replace(TAKEN, batches=(Batch(1, "harmed", 5, seen=BatchObservation(lines=(*blocked, *asked, *others))),))
-    ui = with_fields(AT_DESK, DrillState(row=3))
+    view = replace(
+        ACKNOWLEDGED,
+        batches=(Batch(1, BatchState.IMPACTED, 5, observation=BatchObservation(lines=(*blocked, *asked, *others))),),
+    )
+    ui = with_fields(CONSOLE, DrillState(log_index=3))
     assert log.followable_id(view, ui) == "B9"
     assert log.followable_id(view, replace(ui, filter="B9")) == "t31"
     assert log.followable_id(view, replace(ui, filter="t31")) == "B9"
 
 
-ONE_CLEAN = replace(ACTED, batches=batches("✓✓✖✖✓▸"))
+ONE_CLEAN = replace(MITIGATED, batches=batches("✓✓✖✖✓▸"))
 
 
 def test_follow_prefers_key_to_process_name() -> None:
@@ -292,46 +320,51 @@ def test_follow_prefers_key_to_process_name() -> None:
     others = [ObservedLine(k, "history/weu", f"asks f=get key=other-{k}") for k in range(8, 40)]
     said = ObservedLine(40, "trace/db2", "store verdict dead=True of=db5 phi=8.0")
     seen = BatchObservation(lines=(*hints, *others, said), processes=(ObservedProcess("db5", True, 1, 1, None),))
-    view = replace(TAKEN, batches=(Batch(1, "harmed", 5, seen=seen),))
-    assert log.followable_id(view, with_fields(AT_DESK, DrillState(row=3))) == "shared-1"
-    assert log.followable_id(view, with_fields(AT_DESK, DrillState(row=40))) == "db5"
+    view = replace(ACKNOWLEDGED, batches=(Batch(1, BatchState.IMPACTED, 5, observation=seen),))
+    assert log.followable_id(view, with_fields(CONSOLE, DrillState(log_index=3))) == "shared-1"
+    assert log.followable_id(view, with_fields(CONSOLE, DrillState(log_index=40))) == "db5"
 
 
 SENTENCES = [
     (QUIET, "No alerts"),
     (PAGING, "Press a to acknowledge"),
-    (TAKEN, "Compare this batch with the baseline"),
-    (replace(TAKEN, now_s=120.0), "press h for a hint"),
-    (replace(TAKEN, pinned=("history/w1",)), "Press d to diagnose"),
-    (ACTED, "Wait for the next batch"),
-    (replace(ACTED, changes=(replace(ACTED.changes[0], at_s=45.0),)), "The incident continues"),
-    (replace(ACTED, changes=(replace(ACTED.changes[0], at_s=45.0, since_s=65.0),)), "Mitigation submitted"),
+    (ACKNOWLEDGED, "Compare this batch with the baseline"),
+    (replace(ACKNOWLEDGED, now_s=120.0), "press h for a hint"),
+    (replace(ACKNOWLEDGED, pinned=("history/w1",)), "Press d to diagnose"),
+    (MITIGATED, "Wait for the next batch"),
+    (replace(MITIGATED, changes=(replace(MITIGATED.changes[0], at_s=45.0),)), "The incident continues"),
+    (
+        replace(MITIGATED, changes=(replace(MITIGATED.changes[0], at_s=45.0, delayed_until_s=65.0),)),
+        "Mitigation submitted",
+    ),
     (ONE_CLEAN, "confirm recovery"),
-    (replace(ONE_CLEAN, declared=True), "Resolution pending"),
+    (replace(ONE_CLEAN, resolve_requested=True), "Resolution pending"),
     (RECOVERED, "Press D to resolve"),
-    (replace(RECOVERED, diagnosed=None), "d to diagnose, then D"),
+    (replace(RECOVERED, diagnosis_index=None), "d to diagnose, then D"),
 ]
 
 
 @pytest.mark.parametrize(("view", "says"), SENTENCES, ids=[says for _, says in SENTENCES])
 def test_narrator_suggests_next_step(view: DrillView, says: str) -> None:
-    assert says in console_narrator.sentence(view, DrillState())[0]
+    assert says in console_narrator.suggest_next_step(view, DrillState())[0]
 
 
 def test_narrator_says_enter_submits_selected_diagnosis() -> None:
-    given = ACTED.answers.index(ACTED.diagnosis)
-    other = (given + 1) % len(ACTED.answers)
+    given = MITIGATED.root_causes.index(MITIGATED.diagnosis)
+    other = (given + 1) % len(MITIGATED.root_causes)
     assert (
         f"{LETTERS[other]} is selected. Press enter"
-        in console_narrator.sentence(ACTED, DrillState(asks="diagnose", chosen=other))[0]
+        in console_narrator.suggest_next_step(MITIGATED, DrillState(dialog="diagnose", dialog_index=other))[0]
     )
     assert (
         f"{LETTERS[given]} is your current diagnosis"
-        in console_narrator.sentence(ACTED, DrillState(asks="diagnose", chosen=given))[0]
+        in console_narrator.suggest_next_step(MITIGATED, DrillState(dialog="diagnose", dialog_index=given))[0]
     )
 
 
-@pytest.mark.parametrize("alone", [(), (SettingEffect("fencing=on", Impact.FIXES, 0, yours=True),)])
+@pytest.mark.parametrize("alone", [(), (SettingEffect("fencing=on", Rating.FIXES, 0, was_applied=True),)])
 def test_debrief_reports_an_unusable_effects_file(alone):
-    view = replace(RECOVERED, debrief=replace(debriefed().debrief, alone=alone, warnings=("effects.json is damaged",)))
+    view = replace(
+        RECOVERED, debrief=replace(debriefed().debrief, setting_effects=alone, warnings=("effects.json is damaged",))
+    )
     assert "effects.json is damaged" in joined_text(mitigations.rows(view, ui_state(), 90, 20))

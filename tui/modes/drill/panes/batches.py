@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import batch_status
+from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
 
@@ -12,25 +12,21 @@ from tui.widgets.drawing.spans import fit, width_of
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     """Render as many recent batches as fit."""
     if not view.batches:
-        return fit(
-            [((f" The service runs a batch of work every {view.beat_s:g} s, with new processes each time.", "dim"),)],
-            width,
-            height,
-            ascii=ui.ascii,
-        )
+        text = f" The service runs a batch of work every {view.batch_interval_s:g} s, with new processes each time."
+        return fit([((text, "dim"),)], width, height, ascii=ui.ascii)
     newest = view.batches[-1]
     if not view.in_progress:
         status = ""
-    elif newest.state == "work":
+    elif newest.state == BatchState.RUNNING:
         status = f"running for {max(0.0, view.now_s - newest.began_s):.0f} s "
-    elif view.measuring:
+    elif view.is_comparing:
         status = "comparison batch running "
-    elif view.held:
+    elif view.is_held:
         status = "held by the instructor "
-    elif newest.number == view.batches_max or (view.declared and view.recovered):
+    elif newest.number == view.batches_max or (view.resolve_requested and view.recovered):
         status = "last batch "
     else:
-        status = f"next batch in {view.next_s:.0f} s "
+        status = f"next batch in {view.next_batch_in_s:.0f} s "
     shown_batch = view.shown_batch(ui.of(DrillState).batch)
     shown: list[Span] = []
     for batch in reversed(view.batches):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from scenarios.drill.observations import Change
-from tui.modes.drill.panes.marks import format_minutes, is_focused, overflow_key
+from tui.modes.drill.panes.rendering import format_minutes, is_focused, overflow_key
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -20,7 +20,7 @@ def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected change, by default the newest."""
     state = ui.of(DrillState)
     keys = names(view)
-    return keys.index(state.name) if state.name in keys else len(keys) - 1
+    return keys.index(state.selected_name) if state.selected_name in keys else len(keys) - 1
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -34,7 +34,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _lines(change: Change, width: int, *, marked: bool) -> list[Row]:
     when = f"{'▸' if marked else ' '}{format_minutes(change.at_s):>5}  "
-    author = f"{change.who}  "
+    author = f"{change.author_label}  "
     first, *more = wrapped(change.text, width - 1, "text+cursor" if marked else "text", when + author)
     return [
         ((when, "cursor" if marked else "dim"), (author, "accent" if change.author == "trainee" else "warn"), first[1]),

@@ -1,54 +1,51 @@
-"""Suggests the trainee's next step, using only information that is visible on the console.
-
-A "harmed" batch had customer impact. A "strained" batch is not scored, because the host was overloaded.
-"""
+"""The narration line of the on-call console: suggests the trainee's next step, using only what the console shows."""
 
 from __future__ import annotations
 
 from tui.modes.drill.panes.dialog import LETTERS
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import fit, wrapped
 
 # Offer a hint if there is no diagnosis this many batches after the page.
 STUCK_BATCHES = 3
-NOT_COUNTED = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
+UNSCORED_NOTICE = "The last batch (marked ?) is not scored because this host was overloaded. It will be run again."
 _DIALOG_ADVICE = {
-    "act": "Changes apply to the running service. Check the next batch for their effect.",
+    "mitigate": "Changes apply to the running service. Check the next batch for their effect.",
     "hint": "Hints cost points only in a drill. In a real incident, ask for help early.",
-    "over": "Confirm recovery first: stakeholders rely on the all-clear.",
+    "resolve": "Confirm recovery first: stakeholders rely on the all-clear.",
 }
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
-    text, style = sentence(view, ui.of(DrillState))
+    text, style = suggest_next_step(view, ui.of(DrillState))
     return fit(wrapped(text, width - 2, style, " ", lines_max=max(1, min(2, height))), width, height, ascii=ui.ascii)
 
 
-def sentence(view: DrillView, state: DrillState) -> tuple[str, str]:
+def suggest_next_step(view: DrillView, state: DrillState) -> tuple[str, str]:
     """Return the suggestion and its style."""
-    if view.measuring:
+    if view.is_comparing:
         return (
             "Drill finished. Running one batch without your mitigations for comparison, then the debrief opens.",
             "text",
         )
-    if state.asks == "diagnose" and view.answers:
+    if state.dialog == "diagnose" and view.root_causes:
         return _diagnosis_advice(view, state), "text"
-    if state.asks:
-        return _DIALOG_ADVICE[state.asks], "text"
+    if state.dialog:
+        return _DIALOG_ADVICE[state.dialog], "text"
     if not view.pages:
-        return _sentence_before_page(view)
-    if view.taken_s is None:
+        return _suggest_before_page(view)
+    if view.acknowledged_s is None:
         return "You have been paged. Press a to acknowledge.", "bad"
-    return _sentence_after_page(view)
+    return _suggest_after_page(view)
 
 
 def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
-    """Explain that a letter only selects a diagnosis and enter submits it, so that a typo does no harm."""
-    place = min(state.chosen, len(view.answers) - 1)
-    letter = LETTERS[place]
-    if place == view.diagnosed:
+    """Explain that a letter only selects a root cause and that enter submits it."""
+    index = min(state.dialog_index, len(view.root_causes) - 1)
+    letter = LETTERS[index]
+    if index == view.diagnosis_index:
         return f"{letter} is your current diagnosis. Press another letter to change it; the last submission counts."
     return (
         f"{letter} is selected. Press enter to submit it. "
@@ -56,39 +53,39 @@ def _diagnosis_advice(view: DrillView, state: DrillState) -> str:
     )
 
 
-def _sentence_before_page(view: DrillView) -> tuple[str, str]:
+def _suggest_before_page(view: DrillView) -> tuple[str, str]:
     if not view.completed_batches:
         return "You are on call. The first batch is starting: study the baseline before you are paged.", "text"
-    if view.completed_batches[-1].state == "strained":
-        return NOT_COUNTED, "text"
+    if view.completed_batches[-1].state == BatchState.UNSCORED:
+        return UNSCORED_NOTICE, "text"
     return (
         "No alerts. Study the baseline: press tab for metrics, log, changes and processes, or ← → for another batch.",
         "text",
     )
 
 
-def _sentence_after_page(view: DrillView) -> tuple[str, str]:
+def _suggest_after_page(view: DrillView) -> tuple[str, str]:
     """Choose a suggestion from the trainee's actions and the results of the batches since the page."""
-    if view.recovered and view.declared:
-        more = " A comparison batch then runs without your mitigations." if view.compares else ""
+    if view.recovered and view.resolve_requested:
+        more = " A comparison batch then runs without your mitigations." if view.needs_comparison else ""
         return f"The incident is resolved if this batch is also clean.{more}", "good"
     if view.recovered:
         keys = "D to resolve" if view.diagnosis else "d to diagnose, then D to resolve"
         return f"Two consecutive batches are clean. Press {keys}.", "good"
-    if view.completed_batches and view.completed_batches[-1].state == "strained":
-        return NOT_COUNTED, "text"
+    if view.completed_batches and view.completed_batches[-1].state == BatchState.UNSCORED:
+        return UNSCORED_NOTICE, "text"
     trainee_changes = [change for change in view.changes if change.author == "trainee"]
     last = next((batch for batch in reversed(view.completed_batches) if batch.number >= view.pages[0].batch), None)
-    if last is not None and last.state == "clean" and view.declared:
+    if last is not None and last.state == BatchState.CLEAN and view.resolve_requested:
         return "Resolution pending: one batch is clean, and the next must be clean too.", "good"
-    if last is not None and last.state == "clean" and trainee_changes:
+    if last is not None and last.state == BatchState.CLEAN and trainee_changes:
         return "One batch is clean. Wait for a second one to confirm recovery.", "good"
-    if last is not None and last.state == "harmed" and not last.violations:
+    if last is not None and last.state == BatchState.IMPACTED and not last.violations:
         return (
             f"No violations, but only {last.served:.0%} of requests were served. The service must also stay available.",
             "warn",
         )
-    if trainee_changes and (last is None or trainee_changes[-1].in_force_s > last.began_s):
+    if trainee_changes and (last is None or trainee_changes[-1].effective_s > last.began_s):
         return "Mitigation submitted. Wait for the next batch to see its effect.", "text"
     if trainee_changes:
         return (
@@ -96,9 +93,13 @@ def _sentence_after_page(view: DrillView) -> tuple[str, str]:
             "Press m to try another mitigation; earlier changes stay in effect.",
             "warn",
         )
-    if not view.diagnosis and not view.hints and view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.beat_s:
+    if (
+        not view.diagnosis
+        and not view.hints
+        and view.now_s - view.pages[0].at_s > STUCK_BATCHES * view.batch_interval_s
+    ):
         return (
-            f"The incident is ongoing. If you are stuck, press h for a hint (costs {view.hint_costs} points).",
+            f"The incident is ongoing. If you are stuck, press h for a hint (costs {view.hint_cost} points).",
             "text",
         )
     if not view.diagnosis and not view.pinned:

@@ -1,4 +1,4 @@
-"""Summarizes the outcome of the drill and lists the keys for the next steps."""
+"""The narration line of the debrief: summarizes the outcome of the drill and lists the keys for the next steps."""
 
 from __future__ import annotations
 
@@ -12,7 +12,9 @@ NEXT_DRILL_HINT = "Press A to start again or q to quit."
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     text, style = (
-        _sentence(view.debrief) if view.debrief is not None else (f"The drill ended early: {view.lost}.", "warn")
+        _describe_outcome(view.debrief)
+        if view.debrief is not None
+        else (f"The drill ended early: {view.failure}.", "warn")
     )
     return fit(
         wrapped(
@@ -28,10 +30,10 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     )
 
 
-def _sentence(debrief: Debrief) -> tuple[str, str]:
-    if debrief.unscored:
+def _describe_outcome(debrief: Debrief) -> tuple[str, str]:
+    if debrief.unscored_reason:
         return "This drill was not scored.", "warn"
-    if debrief.recovered and debrief.is_diagnosis_right:
+    if debrief.recovered and debrief.is_diagnosis_correct:
         return "Service recovered, root cause identified.", "good"
     if debrief.recovered and not debrief.diagnosis:
         return "Service recovered, but you submitted no diagnosis.", "warn"
@@ -39,6 +41,6 @@ def _sentence(debrief: Debrief) -> tuple[str, str]:
         return "Service recovered, but your diagnosis was incorrect.", "warn"
     return (
         "Correct diagnosis, but the service did not recover."
-        if debrief.is_diagnosis_right
+        if debrief.is_diagnosis_correct
         else "The service did not recover."
     ), "warn"

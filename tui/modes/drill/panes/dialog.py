@@ -5,7 +5,7 @@ A dialog never reveals whether a diagnosis is correct or whether a mitigation wi
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import batch_status
+from tui.modes.drill.panes.rendering import batch_status
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView, ServiceSetting
 from tui.state import Row, Span, UiState
@@ -13,32 +13,35 @@ from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import fit, wrapped
 
 LETTERS = "ABCDEFGH"
-HINT = (
+HINT_CONFIRMATION = (
     "The next hint costs {} points. It appears in the ALERTS pane and suggests where to look. "
     "Press enter to show it, or any other key to cancel."
 )
-DIALOG_TITLES = {"diagnose": "ROOT CAUSE", "act": "MITIGATIONS", "hint": "HINT", "over": "RESOLVE INCIDENT"}
+DIALOG_TITLES = {"diagnose": "ROOT CAUSE", "mitigate": "MITIGATIONS", "hint": "HINT", "resolve": "RESOLVE INCIDENT"}
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
+    """Render the open dialog, or nothing if no dialog is open."""
     state = ui.of(DrillState)
-    match state.asks:
+    match state.dialog:
         case "diagnose":
             below = _summary_and_evidence_rows(view, width)
-            answers = [_diagnosis_rows(view, i, width, marked=i == state.chosen) for i in range(len(view.answers))]
-            shown = [*blocks_around(answers, state.chosen, height - len(below)), *below]
-        case "act":
+            root_causes = [
+                _diagnosis_rows(view, i, width, marked=i == state.dialog_index) for i in range(len(view.root_causes))
+            ]
+            shown = [*blocks_around(root_causes, state.dialog_index, height - len(below)), *below]
+        case "mitigate":
             shown = blocks_around(
                 [
-                    _setting_rows(setting, state, width, marked=i == state.chosen)
-                    for i, setting in enumerate(view.levers)
+                    _setting_rows(setting, state, width, marked=i == state.dialog_index)
+                    for i, setting in enumerate(view.settings)
                 ],
-                state.chosen,
+                state.dialog_index,
                 height,
             )
         case "hint":
-            shown = [(), *wrapped(HINT.format(view.hint_costs), width - 2, "text", " ")]
-        case "over":
+            shown = [(), *wrapped(HINT_CONFIRMATION.format(view.hint_cost), width - 2, "text", " ")]
+        case "resolve":
             shown = _resolve_rows(view, width)
         case _:
             shown = []
@@ -46,20 +49,25 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 
 def _diagnosis_rows(view: DrillView, index: int, width: int, *, marked: bool) -> list[Row]:
-    answer = view.answers[index]
-    is_submitted = index == view.diagnosed
+    root_cause = view.root_causes[index]
+    is_submitted = index == view.diagnosis_index
     lead = f"{'▸' if marked else ' '}{LETTERS[index]} {'●' if is_submitted else ' '} "
     return wrapped(
-        answer, width - 2, "title+cursor" if marked else "accent" if is_submitted else "text", lead, "key", lines_max=3
+        root_cause,
+        width - 2,
+        "title+cursor" if marked else "accent" if is_submitted else "text",
+        lead,
+        "key",
+        lines_max=3,
     )
 
 
 def _summary_and_evidence_rows(view: DrillView, width: int) -> list[Row]:
     """Render the trainee's summary and pinned evidence, which are not selectable."""
     summary = wrapped(
-        view.words or "none (press w to write one for the post-mortem)",
+        view.summary or "none (press w to write one for the post-mortem)",
         width - 2,
-        "text" if view.words else "dim",
+        "text" if view.summary else "dim",
         " Summary   ",
         lines_max=2,
     )
@@ -75,15 +83,17 @@ def _setting_rows(setting: ServiceSetting, state: DrillState, width: int, *, mar
         (setting.name, f"title{highlight}"),
         ("  ", ""),
     ]
-    wanted = state.value if marked else ""
+    selected_value = state.dialog_value if marked else ""
     for value in setting.values:
-        is_current = value == setting.now
-        text = f"[{value}]" if value == wanted else f" {value} "
+        is_current = value == setting.current
+        text = f"[{value}]" if value == selected_value else f" {value} "
         spans += [
-            (text, "key" if value == wanted else "text" if is_current else "dim"),
+            (text, "key" if value == selected_value else "text" if is_current else "dim"),
             ("● " if is_current else " ", "accent"),
         ]
-    spans.append(("  applies immediately" if setting.hot else "  applies next batch", "warn" if setting.hot else "dim"))
+    spans.append(
+        ("  applies immediately" if setting.is_live else "  applies next batch", "warn" if setting.is_live else "dim")
+    )
     return [tuple(spans), *wrapped(" ".join(setting.help.split()), width - 2, "dim", "   ", lines_max=3)]
 
 

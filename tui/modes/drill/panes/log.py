@@ -6,7 +6,7 @@ import re
 from itertools import chain
 
 from scenarios.drill.observations import BatchObservation, ObservedLine
-from tui.modes.drill.panes.marks import format_minutes, is_focused
+from tui.modes.drill.panes.rendering import format_minutes, is_focused
 from tui.modes.drill.state import DrillState
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
@@ -14,7 +14,7 @@ from tui.widgets.drawing.spans import fit, width_of, window_around, wrapped
 
 NAME_CELLS = 11
 TEXT_CELL = 23  # where the text of a line begins
-CHOSEN_LINES_MAX = 5
+WRAPPED_LINES_MAX = 5
 ID_SHARE_MAX = 0.3  # a value in a larger share of a batch's lines is not an ID
 _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 
@@ -22,19 +22,19 @@ _VALUE = re.compile(r"=([^\s=]*\d[^\s=]*)")
 def lines(view: DrillView, ui: UiState) -> tuple[ObservedLine, ...]:
     """Return the log lines that match the filters."""
     observation = _batch_lines(view, ui)
-    return observation.matching(ui.filter, ui.of(DrillState).process)
+    return observation.matching(ui.filter, ui.of(DrillState).process_filter)
 
 
 def _batch_lines(view: DrillView, ui: UiState) -> BatchObservation:
     batch = view.shown_batch(ui.of(DrillState).batch)
-    return batch.seen if batch is not None else BatchObservation()
+    return batch.observation if batch is not None else BatchObservation()
 
 
 def selected_index(view: DrillView, ui: UiState) -> int:
     """Return the index of the selected line (by default the newest), or -1 if there are no lines."""
     state = ui.of(DrillState)
     count = len(lines(view, ui))
-    return min(state.row, count - 1) if state.row >= 0 else count - 1
+    return min(state.log_index, count - 1) if state.log_index >= 0 else count - 1
 
 
 def line(view: DrillView, ui: UiState) -> ObservedLine | None:
@@ -49,13 +49,15 @@ def followable_id(view: DrillView, ui: UiState) -> str:
     Prefer names to numbers, then other values to process names, then the most frequent value. Skip the current filter,
     and values so common that they identify a peer rather than a request.
     """
-    picked = line(view, ui)
-    if picked is None:
+    selected_line = line(view, ui)
+    if selected_line is None:
         return ""
     observation = _batch_lines(view, ui)
     processes = {entry.name for entry in observation.processes} | {entry.process for entry in observation.lines}
     names: list[tuple[bool, bool, int, str]] = []
-    for value in dict.fromkeys(part for found in _VALUE.findall(picked.text) for part in (found, *found.split("/"))):
+    for value in dict.fromkeys(
+        part for found in _VALUE.findall(selected_line.text) for part in (found, *found.split("/"))
+    ):
         others = observation.matching(value)
         logged_by = {entry.process for entry in others}
         if (
@@ -73,16 +75,16 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     matches = lines(view, ui)
     observation = _batch_lines(view, ui)
     if not matches:
-        return fit([((_why_log_is_empty(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
-    at = selected_index(view, ui)
-    picked = (
-        _chosen_rows(observation, matches[at], width)
+        return fit([((_explain_empty_log(view, ui, observation), "dim"),)], width, height, ascii=ui.ascii)
+    selected = selected_index(view, ui)
+    selected_line = (
+        _chosen_rows(observation, matches[selected], width)
         if is_focused(ui, "log")
-        else [_row(observation, matches[at], marked=False)]
+        else [_row(observation, matches[selected], marked=False)]
     )
-    shown = window_around(len(matches), at, max(1, height + 1 - len(picked)))
+    shown = window_around(len(matches), selected, max(1, height + 1 - len(selected_line)))
     return fit(
-        [*chain(*(picked if i == at else [_row(observation, matches[i], marked=False)] for i in shown))],
+        [*chain(*(selected_line if i == selected else [_row(observation, matches[i], marked=False)] for i in shown))],
         width,
         height,
         ascii=ui.ascii,
@@ -94,7 +96,7 @@ def _chosen_rows(observation: BatchObservation, entry: ObservedLine, width: int)
     row = _row(observation, entry, marked=True)
     if width_of(row) <= width:
         return [row]
-    first, *more = wrapped(entry.text, width, "text+cursor", " " * TEXT_CELL, "", CHOSEN_LINES_MAX)
+    first, *more = wrapped(entry.text, width, "text+cursor", " " * TEXT_CELL, "", WRAPPED_LINES_MAX)
     lead = row[:-2]
     verb, style = row[-2]
     text = first[-1][0]
@@ -121,13 +123,13 @@ def _clock(at_s: float) -> str:
     return f"{format_minutes(hundredths // 100)}.{hundredths % 100:02}"
 
 
-def _why_log_is_empty(view: DrillView, ui: UiState, observation: BatchObservation) -> str:
+def _explain_empty_log(view: DrillView, ui: UiState, observation: BatchObservation) -> str:
     if not observation.lines:
         return (
             " No log lines yet."
             if not view.batches or not view.completed_batches
             else " No log lines in this batch yet. Press ← for the previous batch."
         )
-    process = ui.of(DrillState).process
+    process = ui.of(DrillState).process_filter
     prefix = f" No lines from {process}" if process else " No lines"
     return f"{prefix}{f' match {ui.filter!r}' if ui.filter else ' in this batch'}. Press esc to show all lines."

@@ -9,8 +9,8 @@ import re
 from itertools import takewhile
 from typing import NamedTuple
 
-from tui.modes.drill.panes.marks import batch_status, is_focused, overflow_key, selected_name_index
-from tui.modes.drill.view import Batch, DrillView
+from tui.modes.drill.panes.rendering import batch_status, is_focused, overflow_key, selected_name_index
+from tui.modes.drill.view import Batch, BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, window_around
 
@@ -25,52 +25,53 @@ class Metric(NamedTuple):
     Attributes:
         name: Process and event, such as "payd charged".
         counts: One count per batch.
-        off: Relative deviation from the baseline; negative if below it.
+        deviation: Relative deviation from the baseline; negative if below it.
     """
 
     name: str
     counts: tuple[int, ...]
-    off: float
+    deviation: float
 
 
 def sorted_metrics(view: DrillView) -> list[Metric]:
     """Return the metrics, sorted by deviation (largest first) and then by name."""
     batches = view.batches
-    names = dict.fromkeys(name for batch in batches for name in batch.seen.counts)
+    names = dict.fromkeys(name for batch in batches for name in batch.observation.counts)
     baseline = _baseline_batches(view)
     last = next(reversed(view.completed_batches), None)
-    running = batches[-1] if batches and batches[-1].state == "work" else None
+    running = batches[-1] if batches and batches[-1].state == BatchState.RUNNING else None
     # The counts of a running batch are incomplete, so only an excess is a deviation.
     deviation = {
         name: max(0.0, _deviation(name, baseline, running)) or _deviation(name, baseline, last) for name in names
     }
     all_metrics = [
-        Metric(name, tuple(batch.seen.counts.get(name, 0) for batch in batches), deviation[name]) for name in names
+        Metric(name, tuple(batch.observation.counts.get(name, 0) for batch in batches), deviation[name])
+        for name in names
     ]
-    return sorted(all_metrics, key=lambda metric: (-abs(metric.off), _by_number(metric.name)))
+    return sorted(all_metrics, key=lambda metric: (-abs(metric.deviation), _natural_key(metric.name)))
 
 
-def _by_number(name: str) -> list[tuple[int, str]]:
+def _natural_key(name: str) -> list[tuple[int, str]]:
     """Return a natural sort key, so that s2 sorts before s10."""
     return [(int(part), "") if part.isdecimal() else (-1, part) for part in re.split(r"(\d+)", name)]
 
 
 def _baseline_batches(view: DrillView) -> list[Batch]:
     """Return the clean batches before the first one with customer impact. Unscored batches are excluded."""
-    before = takewhile(lambda batch: batch.state != "harmed", view.completed_batches)
-    return [batch for batch in before if batch.state == "clean"]
+    before = takewhile(lambda batch: batch.state != BatchState.IMPACTED, view.completed_batches)
+    return [batch for batch in before if batch.state == BatchState.CLEAN]
 
 
 def _deviation(name: str, baseline: list[Batch], last: Batch | None) -> float:
     """Return a metric's relative deviation beyond the baseline's own spread, which takes two batches to estimate."""
     if last is None or len(baseline) < BASELINE_BATCHES_MIN or last in baseline:
         return 0.0
-    baseline_counts = [batch.seen.counts.get(name, 0) for batch in baseline]
-    count = last.seen.counts.get(name, 0)
-    most = max(baseline_counts)
-    least = min(baseline_counts)
-    spread = most - least
-    return (max(0, count - most - spread) - max(0, least - spread - count)) / max(1, most)
+    baseline_counts = [batch.observation.counts.get(name, 0) for batch in baseline]
+    count = last.observation.counts.get(name, 0)
+    highest = max(baseline_counts)
+    lowest = min(baseline_counts)
+    spread = highest - lowest
+    return (max(0, count - highest - spread) - max(0, lowest - spread - count)) / max(1, highest)
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -78,34 +79,38 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     all_metrics = sorted_metrics(view)
     if not all_metrics:
         return fit([((" No metrics yet.", "dim"),)], width, height, ascii=ui.ascii)
-    room = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
-    first = max(0, len(view.batches) - room)
-    at = selected_name_index(ui, [metric.name for metric in all_metrics])
-    focused = is_focused(ui, "figures")
-    shown = window_around(len(all_metrics), at if focused else 0, height - 1)
+    max_columns = max(1, (width - NAME_CELLS - 2) // COLUMN_CELLS)
+    first = max(0, len(view.batches) - max_columns)
+    selected = selected_name_index(ui, [metric.name for metric in all_metrics])
+    focused = is_focused(ui, "batch_metrics")
+    shown = window_around(len(all_metrics), selected if focused else 0, height - 1)
     head: list[Span] = [
-        (_count_label(len(shown), len(all_metrics), overflow_key(ui, "figures"))[: NAME_CELLS - 1], "axis")
+        (_count_label(len(shown), len(all_metrics), overflow_key(ui, "batch_metrics"))[: NAME_CELLS - 1], "axis")
     ]
-    for place, batch in enumerate(view.batches[first:]):
+    for index, batch in enumerate(view.batches[first:]):
         glyph, style = batch_status(batch)
-        pad(head, NAME_CELLS + place * COLUMN_CELLS)
+        pad(head, NAME_CELLS + index * COLUMN_CELLS)
         head += [(f"{batch.number:>3}", "axis"), (glyph[0], style)]
     return fit(
-        [head, *(_row(all_metrics[i], first, marked=focused and i == at) for i in shown)], width, height, ascii=ui.ascii
+        [head, *(_row(all_metrics[i], first, marked=focused and i == selected) for i in shown)],
+        width,
+        height,
+        ascii=ui.ascii,
     )
 
 
 def _count_label(shown: int, total: int, key: str) -> str:
+    """Return the column heading, which says how many metrics fit and which key shows the others."""
     return f" {total} metrics" if shown == total else f" {shown} of {total}, {key} for more"
 
 
 def _row(metric: Metric, first: int, *, marked: bool) -> list[Span]:
     highlight = "+cursor" if marked else ""
-    style = "warn" if metric.off else "text"
+    style = "warn" if metric.deviation else "text"
     (name,) = clip(((metric.name, f"{style}{highlight}"),), NAME_CELLS - 5)
-    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), _arrow(metric.off), name]
-    for place, count in enumerate(metric.counts[first:]):
-        pad(spans, NAME_CELLS + place * COLUMN_CELLS - 1)
+    spans: list[Span] = [("▸" if marked else " ", "cursor" if marked else ""), _arrow(metric.deviation), name]
+    for index, count in enumerate(metric.counts[first:]):
+        pad(spans, NAME_CELLS + index * COLUMN_CELLS - 1)
         spans.append((f"{count:>4}" if count else "   ·", "text" if count else "faint"))
     return spans
 

@@ -5,18 +5,18 @@ Every rating comes with its metrics: the violation count, and the share of reque
 
 from __future__ import annotations
 
-from scenarios.drill.impact import Impact
-from tui.modes.drill.panes.marks import scrolled
+from scenarios.drill.rating import Rating
+from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import Debrief, DrillView, Mitigation
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import count, fit, listed, pad, width_of, wrapped
 
-IMPACT_STYLES = {
-    Impact.FIXES: "good",
-    Impact.PART_OF_FIX: "good",
-    Impact.MITIGATES: "text",
-    Impact.NONE: "dim",
-    Impact.WORSENS: "bad",
+RATING_STYLES = {
+    Rating.FIXES: "good",
+    Rating.PART_OF_FIX: "good",
+    Rating.MITIGATES: "text",
+    Rating.NONE: "dim",
+    Rating.WORSENS: "bad",
 }
 MEASURE_HINT = "Run `faultline matrix {} --save` to measure each mitigation for the next debrief."
 
@@ -36,10 +36,10 @@ def _mitigation_rows(entry: Mitigation, width: int) -> list[Row]:
     """Render a change and its result on one line, or wrapped if they do not fit."""
     style = {True: "good", False: "bad", None: "dim"}[entry.helped]
     name = (f" {entry.setting}", "title")
-    result = (f"   {entry.came_to}", style)
+    result = (f"   {entry.result}", style)
     if width_of([name, result]) < width:
         return [(name, result)]
-    return [*wrapped(entry.setting, width - 2, "title", " "), *wrapped(entry.came_to, width - 2, style, "   ")]
+    return [*wrapped(entry.setting, width - 2, "title", " "), *wrapped(entry.result, width - 2, style, "   ")]
 
 
 def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
@@ -47,26 +47,29 @@ def _single_setting_rows(debrief: Debrief, width: int) -> list[Row]:
     if not debrief.measurable:
         return []
     warnings = [row for text in debrief.warnings for row in wrapped(text, width - 2, "warn", " ")]
-    if not debrief.alone:
+    if not debrief.setting_effects:
         return [*warnings, *wrapped(MEASURE_HINT.format(debrief.slug), width - 2, "dim", " ")]
-    name_cells = 3 + max(len(entry.setting) for entry in debrief.alone)
-    source = "measured on this host" if debrief.here else "reference measurement"
+    name_cells = 3 + max(len(entry.setting) for entry in debrief.setting_effects)
+    source = "measured on this host" if debrief.measured_locally else "reference measurement"
     lines: list[Row] = [
         *warnings,
-        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.untouched, 'violation')}", "dim")),
+        ((" EACH SETTING", "heading"), (f"  unmitigated: {count(debrief.unmitigated_violations, 'violation')}", "dim")),
     ]
-    for entry in debrief.alone:
-        spans: list[Span] = [("●" if entry.yours else " ", "accent"), (entry.setting, "text")]
+    for entry in debrief.setting_effects:
+        spans: list[Span] = [("●" if entry.was_applied else " ", "accent"), (entry.setting, "text")]
         pad(spans, name_cells)
         effect_row: Row = (
             *spans,
             (f"{entry.violations:>5}  ", "text"),
-            (entry.impact.text, IMPACT_STYLES[entry.impact]),
+            (entry.rating.text, RATING_STYLES[entry.rating]),
         )
-        why: Row = ((f": {entry.why}", "dim"),) if entry.why else ()
+        served_note: Row = ((f": {entry.served_note}", "dim"),) if entry.served_note else ()
         lines += (
-            [(*effect_row, *why)]
-            if width_of([*effect_row, *why]) <= width
-            else [effect_row, *wrapped(entry.why, width - 2, "dim", "   ")]
+            [(*effect_row, *served_note)]
+            if width_of([*effect_row, *served_note]) <= width
+            else [effect_row, *wrapped(entry.served_note, width - 2, "dim", "   ")]
         )
-    return [*lines, *wrapped(f"Minimal fix ({source}): {listed(debrief.cure) or 'none found'}", width - 2, "good", " ")]
+    return [
+        *lines,
+        *wrapped(f"Minimal fix ({source}): {listed(debrief.minimal_fix) or 'none found'}", width - 2, "good", " "),
+    ]

@@ -3,24 +3,24 @@
 from __future__ import annotations
 
 from scenarios.drill.observations import ObservedProcess
-from tui.modes.drill.panes.marks import is_focused, overflow_key, selected_name_index
+from tui.modes.drill.panes.rendering import is_focused, overflow_key, selected_name_index
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DrillView
+from tui.modes.drill.view import BatchState, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.blocks import blocks_around
 from tui.widgets.drawing.spans import fit, pad
 
 STATE_CELL = 12
 PID_CELL = 18
-SILENCE_CELL = 27
-UNUSUAL_SILENCE_FACTOR = 3.0  # a log gap over this multiple of the baseline is highlighted
-SHORT_S = 1.0  # shorter log gaps are never highlighted
+GAP_CELL = 27
+UNUSUAL_GAP_FACTOR = 3.0  # a log gap over this multiple of the baseline is highlighted
+UNUSUAL_GAP_MIN_S = 1.0  # shorter log gaps are never highlighted
 
 
 def processes(view: DrillView, ui: UiState) -> tuple[ObservedProcess, ...]:
     """Return the processes of the batch shown."""
     batch = view.shown_batch(ui.of(DrillState).batch)
-    return batch.seen.processes if batch is not None else ()
+    return batch.observation.processes if batch is not None else ()
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -30,9 +30,9 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     selected = selected_name_index(ui, [process.name for process in observed])
     focused = is_focused(ui, "processes")
     batch = view.shown_batch(ui.of(DrillState).batch)
-    running = batch is not None and batch.state == "work"
+    running = batch is not None and batch.state == BatchState.RUNNING
     head: list[Span] = [(" process", "axis")]
-    for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest log gap", SILENCE_CELL)):
+    for text, cell in (("state", STATE_CELL), ("pid", PID_CELL), ("longest log gap", GAP_CELL)):
         pad(head, cell)
         head.append((text, "axis"))
     blocks = [
@@ -58,20 +58,20 @@ def _row(view: DrillView, process: ObservedProcess, *, running: bool, marked: bo
         spans.append((f" ×{process.starts}", "warn"))
     pad(spans, PID_CELL)
     spans.append((str(process.pid), "dim"))
-    pad(spans, SILENCE_CELL)
-    baseline_s = _usual_silence_s(view, process.name)
-    if process.silence_s is None:
+    pad(spans, GAP_CELL)
+    baseline_s = _baseline_gap_s(view, process.name)
+    if process.longest_gap_s is None:
         if baseline_s is None:
             return [*spans, ("no log", "faint")]
         return [*spans, ("no output yet", "dim") if running else ("no output ↑", "warn")]
-    unusual = baseline_s is not None and process.silence_s > max(SHORT_S, UNUSUAL_SILENCE_FACTOR * baseline_s)
-    spans.append((f"{process.silence_s:.1f} s", "warn" if unusual else "text"))
+    unusual = baseline_s is not None and process.longest_gap_s > max(UNUSUAL_GAP_MIN_S, UNUSUAL_GAP_FACTOR * baseline_s)
+    spans.append((f"{process.longest_gap_s:.1f} s", "warn" if unusual else "text"))
     return [*spans, (f" ↑ usual {baseline_s:.1f} s", "warn")] if unusual else spans
 
 
-def _usual_silence_s(view: DrillView, name: str) -> float | None:
+def _baseline_gap_s(view: DrillView, name: str) -> float | None:
     """Return the process's longest log gap in the first clean batch, or None if unknown."""
-    first = next((batch for batch in view.completed_batches if batch.state == "clean"), None)
+    first = next((batch for batch in view.completed_batches if batch.state == BatchState.CLEAN), None)
     if first is None:
         return None
-    return next((process.silence_s for process in first.seen.processes if process.name == name), None)
+    return next((process.longest_gap_s for process in first.observation.processes if process.name == name), None)

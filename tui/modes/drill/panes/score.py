@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import scrolled
+from tui.modes.drill.panes.rendering import scrolled
 from tui.modes.drill.view import DrillView
 from tui.state import Row, UiState
 from tui.widgets.drawing.spans import bar, fit, width_of, wrapped
 
 BAR_CELLS = 8
-WITH_BARS_FROM = 70  # minimum pane width
+BARS_MIN_WIDTH = 70  # minimum pane width
 
 
 def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
@@ -16,15 +16,17 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
     if debrief is None:
         return fit([((" No debrief available.", "dim"),)], width, height, ascii=ui.ascii)
     head = (
-        (f" {debrief.total} of 100", "title") if not debrief.unscored else (f" not scored: {debrief.unscored}", "warn")
+        (f" {debrief.total} of 100", "title")
+        if not debrief.unscored_reason
+        else (f" not scored: {debrief.unscored_reason}", "warn")
     )
     lines: list[Row] = [(head,)]
-    lines += [((f" {'hints':<10}", "text"), (f"{-debrief.hints_cost:>4}", "warn"))] if debrief.hints_cost else []
+    lines += [((f" {'hints':<10}", "text"), (f"{-debrief.hint_penalty:>4}", "warn"))] if debrief.hint_penalty else []
     for part in debrief.parts:
-        style = "good" if part.points == part.worth else "text" if part.points else "bad"
-        lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.worth:<4}", style))
-        if width >= WITH_BARS_FROM:
-            lead = (*lead, (bar(part.points / part.worth, BAR_CELLS, ascii=ui.ascii), style), ("  ", ""))
-        first, *more = wrapped(part.why, width - width_of(lead), "dim", lines_max=5)
+        style = "good" if part.points == part.max_points else "text" if part.points else "bad"
+        lead: Row = ((f" {part.name:<10}", "text"), (f"{part.points:>4g} of {part.max_points:<4}", style))
+        if width >= BARS_MIN_WIDTH:
+            lead = (*lead, (bar(part.points / part.max_points, BAR_CELLS, ascii=ui.ascii), style), ("  ", ""))
+        first, *more = wrapped(part.reason, width - width_of(lead), "dim", lines_max=5)
         lines += [(*lead, *first), *(((" " * width_of(lead), ""), *row) for row in more)]
-    return fit(scrolled(ui, "points", lines, height), width, height, ascii=ui.ascii)
+    return fit(scrolled(ui, "score", lines, height), width, height, ascii=ui.ascii)

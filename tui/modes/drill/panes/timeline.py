@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import batch_status, format_minutes, scrolled
-from tui.modes.drill.view import Debrief, DrillView
+from tui.modes.drill.panes.rendering import batch_status, format_minutes, scrolled
+from tui.modes.drill.view import BatchState, Debrief, DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import clip, fit, pad, wrapped
 
@@ -34,30 +34,35 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
         for row in wrapped(text, width - 2, "text", f" {format_minutes(at_s):>5}  ", lines_max=4)
     ]
     return fit(
-        [*above, (), *scrolled(ui, "happened", events, max(0, height - len(above) - 1))], width, height, ascii=ui.ascii
+        [*above, (), *scrolled(ui, "debrief_timeline", events, max(0, height - len(above) - 1))],
+        width,
+        height,
+        ascii=ui.ascii,
     )
 
 
 def _batch_columns(debrief: Debrief, width: int) -> list[Row]:
     """Render one column per batch. If not all fit, start just before the first batch with customer impact."""
-    cells = max(COLUMN_CELLS, *(len(batch.deeds) + 1 for batch in debrief.batches))
-    room = max(1, (width - NAME_CELLS - 1) // cells)
-    first_affected = next((place for place, batch in enumerate(debrief.batches) if batch.state == "harmed"), 0)
-    first = max(0, min(first_affected - 1, len(debrief.batches) - room))
-    shown = debrief.batches[first : first + room]
+    cells = max(COLUMN_CELLS, *(len(batch.action_letters) + 1 for batch in debrief.batches))
+    max_columns = max(1, (width - NAME_CELLS - 1) // cells)
+    first_affected = next(
+        (index for index, batch in enumerate(debrief.batches) if batch.state == BatchState.IMPACTED), 0
+    )
+    first = max(0, min(first_affected - 1, len(debrief.batches) - max_columns))
+    shown = debrief.batches[first : first + max_columns]
     faults = dict.fromkeys(fault for batch in shown for fault in batch.faults)
     lines = {
         ("batch", "axis"): [(str(batch.number), "axis") for batch in shown],
         ("violations", "text"): list(map(batch_status, shown)),
         **{(fault, "warn"): [("▒▒" if fault in batch.faults else "", "warn") for batch in shown] for fault in faults},
-        ("your actions", "accent"): [(batch.deeds, "accent") for batch in shown],
+        ("your actions", "accent"): [(batch.action_letters, "accent") for batch in shown],
     }
     return [*(_line(name, texts, cells) for name, texts in lines.items()), *_legend(debrief, width)]
 
 
 def _legend(debrief: Debrief, width: int) -> list[Row]:
     """Render the legend of the action letters in use, wrapped to `width`."""
-    used = "".join(batch.deeds for batch in debrief.batches)
+    used = "".join(batch.action_letters for batch in debrief.batches)
     lines = [""]
     for part in (f" {letter} {meaning} " for letter, meaning in LETTERS.items() if letter in used):
         if lines[-1] and len(lines[-1] + part) > width:
@@ -68,7 +73,7 @@ def _legend(debrief: Debrief, width: int) -> list[Row]:
 
 def _line(name: Span, texts: list[Span], cells: int) -> Row:
     spans: list[Span] = [(" ", ""), *clip((name,), NAME_CELLS - 2)]
-    for place, text in enumerate(texts):
-        pad(spans, NAME_CELLS + place * cells)
+    for index, text in enumerate(texts):
+        pad(spans, NAME_CELLS + index * cells)
         spans.append(text)
     return tuple(spans)

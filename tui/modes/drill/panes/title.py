@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tui.modes.drill.panes.marks import format_minutes
+from tui.modes.drill.panes.rendering import format_minutes
 from tui.modes.drill.view import DrillView
 from tui.state import Row, Span, UiState
 from tui.widgets.drawing.spans import fit, width_of
@@ -22,7 +22,7 @@ def rows(view: DrillView, ui: UiState, width: int, height: int) -> list[Row]:
 
 def _parts(view: DrillView) -> list[list[Span]]:
     if view.debrief is not None:
-        score = f"{view.debrief.total} of 100" if not view.debrief.unscored else "not scored"
+        score = f"{view.debrief.total} of 100" if not view.debrief.unscored_reason else "not scored"
         debrief = view.debrief
         return [
             [("DEBRIEF", "badge")],
@@ -32,11 +32,11 @@ def _parts(view: DrillView) -> list[list[Span]]:
             [(f"level {view.level}", "dim")],
         ]
     parts: list[list[Span]] = [[("DRILL", "badge")]]
-    if view.lost:
+    if view.failure:
         return [*parts, [("ended early", "warn")]]
     if view.pages:
         ago = format_minutes(view.now_s - view.pages[0].at_s)
-        unacknowledged = view.taken_s is None
+        unacknowledged = view.acknowledged_s is None
         parts.append(
             [(f"PAGED {ago} ago" if unacknowledged else f"paged {ago} ago", "badge.bad" if unacknowledged else "warn")]
         )

@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from tui.modes.drill.state import DrillState
-from tui.modes.drill.view import DEBRIEF_PANES, PANES, Batch, DebriefedBatch, DrillView
+from tui.modes.drill.view import DEBRIEF_PANES, PANES, Batch, BatchState, DebriefedBatch, DrillView
 from tui.state import Row, Span, UiState
 
-# Glyph and style for each batch state: "work" is running, "harmed" has customer impact, "strained" is not scored.
-BATCH_GLYPHS = {"work": ("▸", "accent"), "clean": ("✓", "good"), "harmed": ("✖", "bad"), "strained": ("?", "dim")}
+# The glyph and style for each batch state.
+BATCH_GLYPHS = {
+    BatchState.RUNNING: ("▸", "accent"),
+    BatchState.CLEAN: ("✓", "good"),
+    BatchState.IMPACTED: ("✖", "bad"),
+    BatchState.UNSCORED: ("?", "dim"),
+}
 
 
 def batch_status(batch: Batch | DebriefedBatch) -> Span:
     """Return a batch's status: `✓` clean, `✖10` violations, `↓40%` low throughput only, or `?` not scored."""
     glyph, style = BATCH_GLYPHS[batch.state]
-    if batch.state == "harmed" and not batch.violations:
+    if batch.state == BatchState.IMPACTED and not batch.violations:
         return f"↓{batch.served:.0%}", style
-    return f"{glyph}{batch.violations}" if batch.state == "harmed" else glyph, style
+    return f"{glyph}{batch.violations}" if batch.state == BatchState.IMPACTED else glyph, style
 
 
 def format_minutes(seconds: float) -> str:
@@ -26,18 +31,18 @@ def format_minutes(seconds: float) -> str:
     return f"{whole // 60}:{whole % 60:02}"
 
 
-def scrolled(ui: UiState, pane: str, lines: Sequence[Row], room: int) -> list[Row]:
+def scrolled(ui: UiState, pane: str, lines: Sequence[Row], height: int) -> list[Row]:
     """Return the visible lines of a pane. Only the focused pane scrolls. On overflow, the last line counts the rest."""
-    chosen = is_focused(ui, pane) if pane in PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
-    first = min(max(0, ui.scroll), max(0, len(lines) - room)) if chosen else 0
-    shown = [*lines[first : first + room]]
-    if len(lines) > first + room > first:
-        shown[-1] = ((f" … {len(lines) - first - room + 1} more lines: ", "warn"), ("↓" if chosen else "tab", "key"))
+    focused = is_focused(ui, pane) if pane in PANES else DEBRIEF_PANES[(ui.pane - 1) % len(DEBRIEF_PANES)] == pane
+    first = min(max(0, ui.scroll), max(0, len(lines) - height)) if focused else 0
+    shown = [*lines[first : first + height]]
+    if len(lines) > first + height > first:
+        shown[-1] = ((f" … {len(lines) - first - height + 1} more lines: ", "warn"), ("↓" if focused else "tab", "key"))
     return shown
 
 
 def older_batch(view: DrillView, ui: UiState) -> int:
-    """Return the number of the batch shown if it is not the newest, else 0."""
+    """Return the number of the displayed batch if it is older than the newest batch, else 0."""
     state = ui.of(DrillState)
     shown = view.shown_batch(state.batch) if state.batch else None
     return shown.number if shown is not None and shown.number != view.batches[-1].number else 0
@@ -45,11 +50,12 @@ def older_batch(view: DrillView, ui: UiState) -> int:
 
 def is_log_filtered(ui: UiState) -> bool:
     """Return whether the log is filtered by text or by process."""
-    return bool(ui.filter or ui.of(DrillState).process)
+    return bool(ui.filter or ui.of(DrillState).process_filter)
 
 
 def is_focused(ui: UiState, pane: str) -> bool:
-    return not ui.of(DrillState).asks and PANES[(ui.pane - 1) % len(PANES)] == pane
+    """Return whether a pane of the console has the focus. No pane has it while a dialog is open."""
+    return not ui.of(DrillState).dialog and PANES[(ui.pane - 1) % len(PANES)] == pane
 
 
 def overflow_key(ui: UiState, pane: str) -> str:
@@ -60,4 +66,4 @@ def overflow_key(ui: UiState, pane: str) -> str:
 def selected_name_index(ui: UiState, names: Sequence[str]) -> int:
     """Return the index of the selected name, or 0 if it is not in `names`."""
     state = ui.of(DrillState)
-    return names.index(state.name) if state.name in names else 0
+    return names.index(state.selected_name) if state.selected_name in names else 0

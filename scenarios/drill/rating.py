@@ -1,11 +1,11 @@
-"""Classifies the effect of a single setting on an incident."""
+"""The rating that the debrief gives to each setting change, from "full fix" to "worsens impact"."""
 
 from __future__ import annotations
 
 from enum import Enum, auto
 
 
-class Impact(Enum):
+class Rating(Enum):
     """The measured effect of one setting, compared with the broken variant."""
 
     FIXES = auto()
@@ -26,16 +26,16 @@ class Impact(Enum):
 
 
 _TEXTS = {
-    Impact.FIXES: "full fix",
-    Impact.PART_OF_FIX: "part of the fix",
-    Impact.MITIGATES: "reduces impact",
-    Impact.NONE: "no effect",
-    Impact.WORSENS: "worsens impact",
+    Rating.FIXES: "full fix",
+    Rating.PART_OF_FIX: "part of the fix",
+    Rating.MITIGATES: "reduces impact",
+    Rating.NONE: "no effect",
+    Rating.WORSENS: "worsens impact",
 }
 _JSON_VALUES = {
-    Impact.FIXES: "cures it",
-    Impact.PART_OF_FIX: "a part of the cure",
-    Impact.MITIGATES: "relieves",
-    Impact.NONE: "changes nothing",
-    Impact.WORSENS: "makes it worse",
+    Rating.FIXES: "cures it",
+    Rating.PART_OF_FIX: "a part of the cure",
+    Rating.MITIGATES: "relieves",
+    Rating.NONE: "changes nothing",
+    Rating.WORSENS: "makes it worse",
 }
