@@ -1,5 +1,8 @@
 """Clients of the CDN edge: light visitors, partners with a higher quota, and abusers.
 
+Runs as the processes `visitors`, `partners`, `abusers` and `again` in the cms-collateral incident, in which an
+undersized Count-Min sketch rate-limits ordinary visitors.
+
 The traffic is the same in the broken and fixed variants. IP addresses are identical in every run, because they alone
 determine which clients collide in the sketch. They come from ranges reserved for documentation and benchmarking (RFC
 5737, RFC 2544).
@@ -21,9 +24,9 @@ from scenarios.kit.process import Process
 from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 EDGE = "edge"
-LANES = 8
-PARTNERS = "203.0.113."
-ABUSERS = "198.51.100."
+CONCURRENT_SENDERS = 8
+PARTNER_IP_PREFIX = "203.0.113."
+ABUSER_IP_PREFIX = "198.51.100."
 
 
 def visitor_ip(number: int) -> str:
@@ -35,25 +38,27 @@ async def main(process: Process) -> None:
     args = process.args
     traffic = Traffic(process, [EDGE])
     callers = [caller for caller in args["callers"] if caller["kind"] == args["kind"]]
-    batches = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in callers])
+    pipelines = _interleave_pipelines([(caller["ip"], _request_ids(caller, args)) for caller in callers])
     await process.go()
     process.trace("callers.begin", kind=args["kind"], callers=len(callers))
     clock = asyncio.get_running_loop().time
     start_s = clock()
-    interval_s = args["lasts_ms"] / 1_000 / max(1, len(batches))
+    interval_s = args["lasts_ms"] / 1_000 / max(1, len(pipelines))
 
-    async def send_lane(first: int) -> None:
-        for number in range(first, len(batches), LANES):
+    async def run_sender(first: int) -> None:
+        """Send every `CONCURRENT_SENDERS`-th pipeline on schedule, starting at index `first`."""
+        for number in range(first, len(pipelines), CONCURRENT_SENDERS):
             await asyncio.sleep(start_s + number * interval_s - clock())
-            await traffic.send(EDGE, *batches[number])
+            await traffic.send(EDGE, *pipelines[number])
 
-    async with asyncio.TaskGroup() as lanes:
-        for first in range(LANES):
-            lanes.create_task(send_lane(first))
+    async with asyncio.TaskGroup() as senders:
+        for first in range(CONCURRENT_SENDERS):
+            senders.create_task(run_sender(first))
     process.trace("callers.done", kind=args["kind"])
 
 
 def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
+    """Return the IDs of the requests to send for one client, as selected by the `percent` and `part` args."""
     requests = [
         f"{caller['ip']}-{number}" for number in range(1, round(caller["requests"] * args["percent"] / 100) + 1)
     ]
@@ -62,10 +67,13 @@ def _request_ids(caller: dict[str, Any], args: dict[str, Any]) -> list[str]:
 
 
 def _interleave_pipelines(requests_by_ip: list[tuple[str, list[str]]]) -> list[tuple[str, list[str]]]:
-    """Order pipelines round-robin: every client's first pipeline, then every client's second, and so on."""
-    parts = [
-        (position, ip, part)
+    """Split each client's requests into pipelines (batches that are sent together), and order them round-robin.
+
+    The result has every client's first pipeline, then every client's second, and so on.
+    """
+    pipelines = [
+        (position, ip, pipeline)
         for ip, requests in requests_by_ip
-        for position, part in enumerate(split_into_pipelines(requests))
+        for position, pipeline in enumerate(split_into_pipelines(requests))
     ]
-    return [(ip, part) for _, ip, part in sorted(parts, key=lambda item: item[0])]
+    return [(ip, pipeline) for _, ip, pipeline in sorted(pipelines, key=lambda item: item[0])]

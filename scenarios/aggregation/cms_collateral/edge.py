@@ -1,5 +1,8 @@
 """The CDN edge: a gateway that rate-limits each IP address with a Count-Min sketch.
 
+Runs as the process `edge` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary
+visitors.
+
 Broken: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed: the sketch is 2048x4,
 partners have exact counters, and an alarm fires when the error bound gets too high.
 
@@ -16,8 +19,8 @@ from __future__ import annotations
 
 import asyncio
 
-from scenarios.aggregation.cms_collateral.callers import PARTNERS
-from scenarios.aggregation.cms_collateral.sketched import Settings, SketchLimiter
+from scenarios.aggregation.cms_collateral.callers import PARTNER_IP_PREFIX
+from scenarios.aggregation.cms_collateral.sketch_limiter import Settings, SketchLimiter
 from scenarios.kit import gateway
 from scenarios.kit.limiter import Limit
 from scenarios.kit.process import Process
@@ -25,14 +28,14 @@ from scenarios.kit.sketch.count_min import CountMin, Shape, positions
 
 LIMIT = 100  # requests per IP address per window
 PARTNER_QUOTA = 1_000  # a partner's quota per window
-ALARM_AT = 80  # above this error bound, a visitor with 20 requests could exceed the limit
-LEVELS = 9  # highest heat map level
+ALARM_THRESHOLD = 80  # above this error bound, a visitor with 20 requests could exceed the limit
+MAX_HEAT_LEVEL = 9  # highest heat map level
 
 
 async def main(process: Process) -> None:
     args = process.args
 
-    def settings() -> Settings:
+    def current_settings() -> Settings:
         width, _, depth = process.toggle("sketch").partition("x")
         return Settings(
             Shape(int(width), int(depth)),
@@ -41,7 +44,9 @@ async def main(process: Process) -> None:
         )
 
     limiter = SketchLimiter(
-        Limit(LIMIT, args["period_ms"]), lambda ip: PARTNER_QUOTA if ip.startswith(PARTNERS) else None, settings
+        Limit(LIMIT, args["period_ms"]),
+        lambda ip: PARTNER_QUOTA if ip.startswith(PARTNER_IP_PREFIX) else None,
+        current_settings,
     )
 
     async def monitor_sketch() -> None:
@@ -52,7 +57,7 @@ async def main(process: Process) -> None:
             process.trace(
                 "sketch.level", total=sketch.total, fill=round(sketch.fill, 3), error=round(sketch.error_bound, 1)
             )
-            if process.toggle("overflow_monitor") == "on" and sketch.error_bound > ALARM_AT and not alarmed:
+            if process.toggle("overflow_monitor") == "on" and sketch.error_bound > ALARM_THRESHOLD and not alarmed:
                 alarmed = True
                 process.trace("sketch.alarm", total=sketch.total, error=round(sketch.error_bound, 1))
             await asyncio.sleep(args["look_ms"] / 1_000)
@@ -62,14 +67,14 @@ async def main(process: Process) -> None:
 
 
 def _trace_rows(process: Process, sketch: CountMin, visitor: str) -> None:
-    """Trace each sketch row for the heat map, marking the visitor's counter."""
-    for number, (row, marked) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
-        cells = {"levels": "".join(map(heat_level, row)), "marked": [marked]}
-        process.trace("sketch.row", row=f"row {number}", stands_at=row[marked], cells=cells)
+    """Trace each sketch row for the heat map. `stands_at` is the value of the visitor's counter in that row."""
+    for number, (row, visitor_column) in enumerate(zip(sketch.rows, positions(visitor, sketch.shape), strict=True), 1):
+        cells = {"levels": "".join(map(heat_level, row)), "marked": [visitor_column]}
+        process.trace("sketch.row", row=f"row {number}", stands_at=row[visitor_column], cells=cells)
 
 
 def heat_level(count: int) -> str:
     """Map a counter to a heat map level: 0 if unused, 1 to 8 up to the limit, and 9 above it."""
     if count > LIMIT:
-        return str(LEVELS)
-    return str(-(-count * (LEVELS - 1) // LIMIT))
+        return str(MAX_HEAT_LEVEL)
+    return str(-(-count * (MAX_HEAT_LEVEL - 1) // LIMIT))

@@ -1,10 +1,15 @@
-"""Oracle: compare the responses that clients received with each client's quota.
+"""Oracle: compare the responses that clients of the CDN edge received with each client's quota.
+
+Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
+
+The edge rate-limits light visitors, partners (who have a higher quota) and abusers. The origin server behind it records
+every admitted request in its ledger.
 
 Violations: a visitor or partner is rejected within its quota, or an abuser has more requests admitted than two adjacent
 windows allow.
 
-Coverage: the partners sent their whole workload, the visitors returned afterwards, and the origin's ledger has each
-admitted request exactly once.
+Coverage (required for a conclusive run): the partners sent their whole workload, the visitors returned afterwards, and
+the origin's ledger has each admitted request exactly once.
 """
 
 from __future__ import annotations
@@ -17,10 +22,10 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records, once_e
 
 CLIENTS = ("visitors", "partners", "abusers", "again")  # client processes; "again" is the visitors' second visit
 LIMIT = 100
-WINDOWS = 2  # a run can span two rate-limit windows
+MAX_WINDOWS = 2  # a run can span two rate-limit windows
 PARTNER_QUOTA = 1_000
 VISITOR_REQUESTS_MAX = 20
-ALARM_AT = LIMIT - VISITOR_REQUESTS_MAX
+ALARM_THRESHOLD = LIMIT - VISITOR_REQUESTS_MAX
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -28,37 +33,40 @@ def judge(records: Records, params: Params) -> Judgement:
     callers: dict[str, dict[str, Any]] = {caller["ip"]: caller for caller in records.truth()["workload"]}
     histories = {client: records.history(client) for client in CLIENTS}
     history = [line for client in CLIENTS for line in histories[client]]
-    sent = _requests_by_caller(history)
-    arrived = [
+    sent_counts = _requests_by_caller(history)
+    origin_requests = [
         Line(line.where, {"request": request}) for line in records.ledger("origin") for request in line["requests"]
     ]
     rejections = [line for line in history if line["type"] == "ok" and line["value"]["refused"]]
-    rejected = Counter[str]()
+    rejected_counts = Counter[str]()
     for line in rejections:
-        rejected[line["value"]["user"]] += line["value"]["refused"]
-    kinds = {
+        rejected_counts[line["value"]["user"]] += line["value"]["refused"]
+    ips_by_kind = {
         kind: [ip for ip, caller in callers.items() if caller["kind"] == kind]
         for kind in ("visitor", "partner", "abuser")
     }
 
-    def all_sent(kind: str) -> bool:
-        return bool(kinds[kind]) and all(sent[ip] == callers[ip]["requests"] for ip in kinds[kind])
+    def sent_all_requests(kind: str) -> bool:
+        return bool(ips_by_kind[kind]) and all(sent_counts[ip] == callers[ip]["requests"] for ip in ips_by_kind[kind])
 
     coverage = {
-        "every partner sent its 300 requests": all_sent("partner"),
-        "the visitors returned after the partner traffic": _came_after(histories["again"], histories["partners"])
-        and all_sent("visitor"),
-        "10 abusers sent 400 requests each": all_sent("abuser"),
-        "every admitted request reached the origin exactly once": once_each(history, arrived),
+        "every partner sent its 300 requests": sent_all_requests("partner"),
+        "the visitors returned after the partner traffic": _was_sent_after(histories["again"], histories["partners"])
+        and sent_all_requests("visitor"),
+        "10 abusers sent 400 requests each": sent_all_requests("abuser"),
+        "every admitted request reached the origin exactly once": once_each(history, origin_requests),
     }
-    fix_checks = {"every abuser was rate-limited": all(rejected[ip] for ip in kinds["abuser"])}
+    fix_checks = {"every abuser was rate-limited": all(rejected_counts[ip] for ip in ips_by_kind["abuser"])}
     if params.toggles["overflow_monitor"] == "on":
         fix_checks["the alarm fired when the error bound first exceeded 80"] = _alarmed_in_time(records)
-    violations = (*_rejected_within_quota(rejections, callers), *_abusers_over_limit(arrived, kinds["abuser"]))
+    violations = (
+        *_rejected_within_quota(rejections, callers),
+        *_abusers_over_limit(origin_requests, ips_by_kind["abuser"]),
+    )
     metrics: dict[str, int | float] = {
-        f"{kind}s_refused": sum(rejected[ip] > 0 for ip in ips) for kind, ips in kinds.items()
+        f"{kind}s_refused": sum(rejected_counts[ip] > 0 for ip in ips) for kind, ips in ips_by_kind.items()
     }
-    metrics["pages_refused"] = sum(rejected[ip] for ip in kinds["visitor"])
+    metrics["pages_refused"] = sum(rejected_counts[ip] for ip in ips_by_kind["visitor"])
     for line in records.trace("edge", "sketch.level")[-1:]:
         metrics |= {"counted": line["total"], "error_bound": line["error"], "fill_percent": round(100 * line["fill"])}
     finished = {"all clients finished": records.all_done()}
@@ -76,10 +84,12 @@ def _requests_by_caller(history: list[Line]) -> Counter[str]:
     return Counter(ip for ip, _ in requests)
 
 
-def _came_after(later: list[Line], earlier: list[Line]) -> bool:
+def _was_sent_after(later: list[Line], earlier: list[Line]) -> bool:
     """Return whether both histories have requests and all of `later` were sent after all of `earlier`."""
-    first, last = ([line["time"] for line in history if line["type"] == "invoke"] for history in (later, earlier))
-    return bool(first and last) and min(first) > max(last)
+    later_ns, earlier_ns = (
+        [line["time"] for line in history if line["type"] == "invoke"] for history in (later, earlier)
+    )
+    return bool(later_ns and earlier_ns) and min(later_ns) > max(earlier_ns)
 
 
 def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, Any]]) -> Iterator[Evidence]:
@@ -99,20 +109,24 @@ def _rejected_within_quota(rejections: list[Line], callers: dict[str, dict[str, 
             )
 
 
-def _abusers_over_limit(arrived: list[Line], abusers: list[str]) -> Iterator[Evidence]:
+def _abusers_over_limit(origin_requests: list[Line], abusers: list[str]) -> Iterator[Evidence]:
+    """Yield a violation for each abuser that got more requests admitted than `MAX_WINDOWS` windows allow."""
     admitted = {ip: list[Line]() for ip in abusers}
-    for line in arrived:
+    for line in origin_requests:
         admitted.get(line["request"].rpartition("-")[0], []).append(line)
     for ip, lines in admitted.items():
-        if len(lines) > WINDOWS * LIMIT:
+        if len(lines) > MAX_WINDOWS * LIMIT:
             yield Evidence(
                 "abuser_let_through",
-                (lines[WINDOWS * LIMIT].where,),
+                (lines[MAX_WINDOWS * LIMIT].where,),
                 f"{ip}: {len(lines)} requests reached the origin (limit {LIMIT})",
                 subjects=(),
             )
 
 
 def _alarmed_in_time(records: Records) -> bool:
-    high = [line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ALARM_AT]
-    return [line["total"] for line in records.trace("edge", "sketch.alarm")] == high[:1]
+    """Return whether the alarm fired at the first sample above the threshold, and at no other time."""
+    totals_over_threshold = [
+        line["total"] for line in records.trace("edge", "sketch.level") if line["error"] > ALARM_THRESHOLD
+    ]
+    return [line["total"] for line in records.trace("edge", "sketch.alarm")] == totals_over_threshold[:1]

@@ -1,6 +1,9 @@
 """The origin server behind the CDN edge. It is the same in both variants.
 
-It writes one ledger record per pipeline of requests, before it responds.
+Runs as the process `origin` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits
+ordinary visitors.
+
+This process writes one ledger record per pipeline of requests, before it responds.
 """
 
 from __future__ import annotations

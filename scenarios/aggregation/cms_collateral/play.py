@@ -1,26 +1,33 @@
-"""Workload (1,500 visitors, 80 partners, 10 abusers) and metamorphic cases that vary the sketch's collision rate."""
+"""The workload and the metamorphic test cases of the cms-collateral incident.
+
+In this incident, an undersized Count-Min sketch rate-limits ordinary visitors.
+
+Workload: 1,500 visitors, 80 partners, 10 abusers.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the sketch's
+collision rate.
+"""
 
 from __future__ import annotations
 
 import random
 from typing import Any
 
-from scenarios.aggregation.cms_collateral.callers import ABUSERS, PARTNERS, visitor_ip
+from scenarios.aggregation.cms_collateral.callers import ABUSER_IP_PREFIX, PARTNER_IP_PREFIX, visitor_ip
 from scenarios.model import Metamorphic
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Return the clients. The list is not random, because the incident depends on specific hash collisions."""
-    partners = [{"ip": f"{PARTNERS}{number}", "kind": "partner", "requests": 300} for number in range(1, 81)]
-    abusers = [{"ip": f"{ABUSERS}{number}", "kind": "abuser", "requests": 400} for number in range(1, 11)]
+    partners = [{"ip": f"{PARTNER_IP_PREFIX}{number}", "kind": "partner", "requests": 300} for number in range(1, 81)]
+    abusers = [{"ip": f"{ABUSER_IP_PREFIX}{number}", "kind": "abuser", "requests": 400} for number in range(1, 11)]
     visitors = [
         {"ip": visitor_ip(number), "kind": "visitor", "requests": 3 + number * 7 % 18} for number in range(1_500)
     ]
     return [*partners, *abusers, *visitors]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="more rows only",

@@ -1,5 +1,8 @@
 """The merge job: it fetches every shard's HyperLogLog sketch and publishes the daily user count.
 
+Runs as the process `merger` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
+wrong user count.
+
 Broken: it takes the maximum of each register without checking that the sketches are compatible. Fixed: it merges
 compatible sketches with Redis PFMERGE.
 
@@ -27,13 +30,13 @@ from scenarios.kit.sketch.hyperloglog import (
 )
 
 # Store a binary string given as hex digits, because this project's Redis client only sends text.
-PUT = f"""
+UPLOAD_SCRIPT = f"""
 local data = string.gsub(ARGV[1], '%x%x', function(pair) return string.char(tonumber(pair, 16)) end)
 return redis.call('SET', KEYS[1], data, 'PX', {KEY_TTL_MS})
 """
 # Merge KEYS[2..] into KEYS[1] and return the count and the hex-encoded sketch, or the error message. The destination is
 # deleted first because PFMERGE also treats it as a source.
-MERGE = """
+MERGE_SCRIPT = """
 redis.call('DEL', KEYS[1])
 local done = redis.pcall('PFMERGE', unpack(KEYS))
 if done.err then return done.err end
@@ -55,8 +58,8 @@ async def main(process: Process) -> None:
             sketches = [from_bytes(response.body["sketch"]) for response in responses]
             sum_of_estimates = sum(sketch.estimate for sketch in sketches)
             users = await _merge(process, shards, sketches)
-    except Incompatible as why:
-        await ledger.append("refused", why=str(why), shards=len(shards))
+    except Incompatible as error:
+        await ledger.append("refused", why=str(error), shards=len(shards))
     else:
         await ledger.append("published", users=users, parts=sum_of_estimates, shards=len(shards))
 
@@ -69,13 +72,13 @@ async def _merge(process: Process, shards: list[str], sketches: list[HyperLogLog
     if method == "pfmerge":
         return await _merge_in_redis(process, shards, sketches)
     if method == "registers":
-        total = merge_unchecked(sketches)
+        merged = merge_unchecked(sketches)
         for number, sketch in enumerate(sketches, 1):
-            trace_sketch(process, f"shard {number}", sketch, len(total.registers))
+            trace_sketch(process, f"shard {number}", sketch, len(merged.registers))
     else:
-        total = merge_sketches(sketches, ask_seeds=method == "checked")
-    trace_sketch(process, "merged", total)
-    return total.estimate
+        merged = merge_sketches(sketches, ask_seeds=method == "checked")
+    trace_sketch(process, "merged", merged)
+    return merged.estimate
 
 
 async def _merge_in_redis(process: Process, shards: list[str], sketches: list[HyperLogLog]) -> int:
@@ -86,11 +89,13 @@ async def _merge_in_redis(process: Process, shards: list[str], sketches: list[Hy
     await redis.ping()
     keys = [redis_key(process, shard) for shard in shards]
     for key, sketch in zip(keys, sketches, strict=False):
-        await redis.script(PUT, (key,), sketch.to_bytes().hex())
-    response = await redis.script(MERGE, (redis_key(process, "all"), *keys))
+        await redis.script(UPLOAD_SCRIPT, (key,), sketch.to_bytes().hex())
+    response = await redis.script(MERGE_SCRIPT, (redis_key(process, "all"), *keys))
     if isinstance(response, str):
         raise Incompatible(f"Redis: {response}")
-    count, digits = response
-    if is_dense(string := bytes.fromhex(digits)):  # small sketches use the sparse encoding and are not displayed
-        trace_sketch(process, "merged", from_bytes(string))
+    count, sketch_hex = response
+    if is_dense(
+        sketch_bytes := bytes.fromhex(sketch_hex)
+    ):  # small sketches use the sparse encoding and are not displayed
+        trace_sketch(process, "merged", from_bytes(sketch_bytes))
     return int(count)

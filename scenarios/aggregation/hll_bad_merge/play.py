@@ -1,4 +1,12 @@
-"""Workload (60,000 users on ten shards) and metamorphic cases that vary the seed, precision and merge method."""
+"""The workload and the metamorphic test cases of the hll-bad-merge incident.
+
+In this incident, merging incompatible HyperLogLog sketches gives a wrong user count.
+
+Workload: 60,000 users on ten shards.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the seed, precision
+and merge method.
+"""
 
 from __future__ import annotations
 
@@ -7,16 +15,18 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-USERS = 6_000
+USERS_PER_SHARD = 6_000
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
     """Return each shard's user range. It is not random, because the incident depends on the resulting estimates."""
-    return [{"shard": f"s{number}", "first": (number - 1) * USERS, "users": USERS} for number in range(1, 11)]
+    return [
+        {"shard": f"s{number}", "first": (number - 1) * USERS_PER_SHARD, "users": USERS_PER_SHARD}
+        for number in range(1, 11)
+    ]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="different seeds, no overlap",

@@ -1,5 +1,8 @@
 """An analytics shard that counts distinct users in a local HyperLogLog sketch, or in Redis.
 
+Runs as the processes `s1` to `s10` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches
+gives a wrong user count.
+
 Broken: each shard has its own hash seed, and two shards use a lower precision. Fixed: all shards share one seed and one
 precision.
 
@@ -22,11 +25,11 @@ from scenarios.kit.sketch.hyperloglog import HyperLogLog
 
 PRECISION = 14
 OLD_PRECISION = 13
-OLD_SHARDS = 2
+OLD_SHARD_COUNT = 2
 REGISTERS_PER_CELL = 128  # registers per heat map cell
-SHADES_PER_RANK = 2.6  # ten merged shards reach level 8 of 9
+HEAT_LEVELS_PER_RANK = 2.6  # ten merged shards reach level 8 of 9
 KEY_TTL_MS = 600_000
-COUNT = f"""
+PFADD_SCRIPT = f"""
 redis.call('PFADD', KEYS[1], unpack(ARGV))
 return redis.call('PEXPIRE', KEYS[1], {KEY_TTL_MS})
 """
@@ -35,8 +38,8 @@ return redis.call('PEXPIRE', KEYS[1], {KEY_TTL_MS})
 async def main(process: Process) -> None:
     args = process.args
     number = round(args["number"])
-    is_old = args["precision"] == "mixed" and number <= OLD_SHARDS
-    sketch = HyperLogLog(OLD_PRECISION if is_old else PRECISION, number if args["seed"] == "per_shard" else 0)
+    has_old_config = args["precision"] == "mixed" and number <= OLD_SHARD_COUNT
+    sketch = HyperLogLog(OLD_PRECISION if has_old_config else PRECISION, number if args["seed"] == "per_shard" else 0)
     add_to_redis = await _connect_redis_counter(process) if args["seed"] == "redis" else None
     exported = asyncio.Event()  # once set, the merger traces this sketch instead
 
@@ -64,11 +67,12 @@ async def main(process: Process) -> None:
 
 
 async def _connect_redis_counter(process: Process) -> Callable[[list[str]], Awaitable[Any]]:
+    """Connect to Redis and return a function that adds users to this shard's sketch there."""
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
-    return lambda users: redis.script(COUNT, (redis_key(process, process.name),), *users)
+    return lambda users: redis.script(PFADD_SCRIPT, (redis_key(process, process.name),), *users)
 
 
 def redis_key(process: Process, name: str) -> str:
@@ -80,7 +84,7 @@ def trace_sketch(process: Process, row: str, sketch: HyperLogLog, used: int | No
     """Trace a sketch as one heat map row. `used` is the number of registers that a merge read (default: all)."""
     ranks = sketch.registers
     levels = [
-        min(9, round(SHADES_PER_RANK * sum(ranks[start : start + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
+        min(9, round(HEAT_LEVELS_PER_RANK * sum(ranks[start : start + REGISTERS_PER_CELL]) / REGISTERS_PER_CELL))
         for start in range(0, len(ranks), REGISTERS_PER_CELL)
     ]
     cells = {"levels": "".join(map(str, levels)), "used": (len(ranks) if used is None else used) // REGISTERS_PER_CELL}

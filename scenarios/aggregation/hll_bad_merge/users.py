@@ -1,5 +1,8 @@
 """The client that sends one day of users to the shards. It is the same in both variants.
 
+Runs as the process `users` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
+wrong user count.
+
 User names are identical in every run, because they alone determine the sketches' estimates.
 
 Process args:
@@ -16,21 +19,21 @@ import asyncio
 from scenarios.kit.calls import Caller
 from scenarios.kit.process import Process
 
-BATCH = 500
+BATCH_SIZE = 500
 
 
 async def main(process: Process) -> None:
     args = process.args
     shards = args["shards"][: round(args["shards_max"])]
-    seen = _users_seen_by_shard(
+    users_by_shard = _users_seen_by_shard(
         [range(shard["first"], shard["first"] + shard["users"]) for shard in shards], args["overlap"]
     )
     names = [shard["shard"] for shard in shards]
-    longest = max(map(len, seen), default=0)
+    max_users = max(map(len, users_by_shard), default=0)
     batches = [
-        (name, users[start : start + BATCH])
-        for start in range(0, longest, BATCH)
-        for name, users in zip(names, seen, strict=True)
+        (name, users[start : start + BATCH_SIZE])
+        for start in range(0, max_users, BATCH_SIZE)
+        for name, users in zip(names, users_by_shard, strict=True)
     ]
     callers = {name: Caller(process.socket_of(name)) for name in names}
     await process.go()
@@ -46,11 +49,13 @@ async def main(process: Process) -> None:
 
 def _users_seen_by_shard(user_ranges: list[range], overlap: str) -> list[list[int]]:
     """Return the users that each shard sees: its own, plus those that overlap from neighboring shards."""
-    seen = [list(users) for users in user_ranges]
+    users_by_shard = [list(users) for users in user_ranges]
     for number, users in enumerate(user_ranges):
         for step in range(1, {"1": 1, "1.67": 2, "3": 3}[overlap]):
-            seen[(number + step) % len(user_ranges)] += [user for user in users if overlap != "1.67" or user % 3]
-    return seen
+            users_by_shard[(number + step) % len(user_ranges)] += [
+                user for user in users if overlap != "1.67" or user % 3
+            ]
+    return users_by_shard
 
 
 def user_name(user: int) -> str:

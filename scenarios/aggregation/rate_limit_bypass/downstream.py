@@ -1,6 +1,9 @@
 """The service behind the gateways. It serves every request that reaches it, in both variants.
 
-It writes one ledger record per request, before it responds.
+Runs as the process `downstream` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
+separately.
+
+This process writes one ledger record per request, before it responds.
 """
 
 from __future__ import annotations

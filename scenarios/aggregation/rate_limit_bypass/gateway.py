@@ -1,5 +1,8 @@
 """One of five API gateways that limit each user to 1,000 requests per minute.
 
+Runs as the processes `gw1` to `gw5` in the rate-limit-bypass incident, in which five API gateways each enforce a rate
+limit separately.
+
 Broken: each gateway counts locally. Fixed: all gateways share one counter in Redis. The other limiters are used by the
 metamorphic cases.
 
@@ -16,10 +19,10 @@ Settings: `limiter`, `window`, `atomic_expire`, `fail_mode`.
 from __future__ import annotations
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralSlidingLog
-from scenarios.aggregation.rate_limit_bypass.leased import LeasedLimiter
-from scenarios.aggregation.rate_limit_bypass.shared import FailModeLimiter, SharedCounts
-from scenarios.aggregation.rate_limit_bypass.synced import SyncedLimiter
+from scenarios.aggregation.rate_limit_bypass.central_limiter import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.leased_limiter import LeasedLimiter
+from scenarios.aggregation.rate_limit_bypass.shared_counters import FailModeLimiter, SharedCounters
+from scenarios.aggregation.rate_limit_bypass.synced_limiter import SyncedLimiter
 from scenarios.kit import gateway
 from scenarios.kit.limiter import FixedWindows, Limit, Limiter, SlidingWindows
 from scenarios.kit.process import Process
@@ -32,9 +35,9 @@ async def main(process: Process) -> None:
     args = process.args
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
-    counts = SharedCounts(redis, process.key_prefix, args["patience_ms"])
+    counters = SharedCounters(redis, process.key_prefix, args["patience_ms"])
     limit = Limit(LIMIT, args["period_ms"])
-    synced = SyncedLimiter(counts, limit)
+    synced = SyncedLimiter(counters, limit)
     process.tasks.create_task(synced.keep_synced(args["sync_ms"], lambda: process.wall_us() / 1_000))
 
     def with_fail_mode(limiter: Limiter) -> Limiter:
@@ -49,10 +52,10 @@ async def main(process: Process) -> None:
         ("local_fifth", "fixed"): FixedWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
         ("local_fifth", "sliding"): SlidingWindows(Limit(LIMIT // GATEWAYS, limit.period_ms)),
         ("central", "fixed"): with_fail_mode(
-            CentralCounter(counts, limit, atomic, lambda: process.failpoint("limit.after_incr"))
+            CentralCounter(counters, limit, atomic, lambda: process.failpoint("limit.after_incr"))
         ),
-        ("central", "sliding"): with_fail_mode(CentralSlidingLog(counts, limit)),
-        ("leased", "fixed"): with_fail_mode(LeasedLimiter(counts, limit, int(args["lease"]))),
+        ("central", "sliding"): with_fail_mode(CentralSlidingLog(counters, limit)),
+        ("leased", "fixed"): with_fail_mode(LeasedLimiter(counters, limit, int(args["lease"]))),
         ("async_sync", "fixed"): synced,
     }
     await gateway.run(process, lambda: limiters[process.toggle("limiter"), process.toggle("window")])

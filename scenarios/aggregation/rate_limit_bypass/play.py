@@ -1,4 +1,11 @@
-"""Workload (4,995 requests from mallory, 400 from carol) and metamorphic cases that vary the limiter."""
+"""The workload and the metamorphic test cases of the rate-limit-bypass incident.
+
+In this incident, five API gateways each enforce a rate limit separately.
+
+Workload: 4,995 requests from mallory, 400 from carol.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the limiter.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +20,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     return [{"gateway": f"gw{number}", "mallory": 999, "carol": 80} for number in range(1, 6)]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="leased budgets",

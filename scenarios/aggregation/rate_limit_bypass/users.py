@@ -1,7 +1,10 @@
 """Two API users: mallory sends just under the limit to each of five gateways, and carol sends light traffic.
 
-The traffic is the same in both variants. Each user sends to all gateways concurrently, one pipeline at a time per
-gateway.
+Runs as the process `users` in the rate-limit-bypass incident, in which five API gateways each enforce a rate limit
+separately.
+
+The traffic is the same in both variants. Each user sends to all gateways concurrently, one pipeline (a batch of
+requests) at a time per gateway.
 
 Process args:
     shares: The workload: the number of requests that `mallory` and `carol` send to each `gateway`.
@@ -19,10 +22,10 @@ import asyncio
 from scenarios.kit.process import Process
 from scenarios.kit.traffic import Traffic, split_into_pipelines
 
-PINNED_TO = "gw2"
+PINNED_GATEWAY = "gw2"
 # 27 divides 999, so every pipeline is full, but no multiple of 5 * 27 equals the limit. A gateway that syncs only
 # between pipelines therefore admits too many requests, however often it syncs.
-PIPELINE = 27
+PIPELINE_SIZE = 27
 RequestsByGateway = dict[str, list[str]]  # gateway -> request IDs
 
 
@@ -41,10 +44,12 @@ async def main(process: Process) -> None:
 
 
 def _pin_to_one_gateway(by_gateway: RequestsByGateway) -> RequestsByGateway:
-    return {PINNED_TO: [request for requests in by_gateway.values() for request in requests]}
+    return {PINNED_GATEWAY: [request for requests in by_gateway.values() for request in requests]}
 
 
 class Users:
+    """Builds the users' requests and sends them to the gateways."""
+
     def __init__(self, process: Process, traffic: Traffic) -> None:
         self._args = process.args
         self._traffic = traffic
@@ -65,21 +70,23 @@ class Users:
         """Send half of the requests just before a window boundary and half just after it."""
         clock = asyncio.get_running_loop().time
         first_gateway = next(iter(by_gateway))
-        opened_s = clock()
+        window_start_s = clock()
         await self._traffic.send(first_gateway, user, [by_gateway[first_gateway].pop(0)])
-        ended_s = clock() + self._args["period_ms"] / 1_000
-        await asyncio.sleep(opened_s + (self._args["period_ms"] - self._args["before_ms"]) / 1_000 - clock())
+        window_end_s = clock() + self._args["period_ms"] / 1_000
+        await asyncio.sleep(window_start_s + (self._args["period_ms"] - self._args["before_ms"]) / 1_000 - clock())
         await self._send(
             user, {gateway: requests[: len(requests) // 2] for gateway, requests in by_gateway.items()}, 0.0
         )
-        await asyncio.sleep(ended_s - clock())
+        await asyncio.sleep(window_end_s - clock())
         await self._send(
             user, {gateway: requests[len(requests) // 2 :] for gateway, requests in by_gateway.items()}, 0.0
         )
 
     async def _send(self, user: str, by_gateway: RequestsByGateway, duration_ms: float) -> None:
-        async with asyncio.TaskGroup() as lanes:
+        async with asyncio.TaskGroup() as senders:
             for gateway, requests in by_gateway.items():
-                lanes.create_task(
-                    self._traffic.send_steadily(gateway, user, split_into_pipelines(requests, PIPELINE), duration_ms)
+                senders.create_task(
+                    self._traffic.send_steadily(
+                        gateway, user, split_into_pipelines(requests, PIPELINE_SIZE), duration_ms
+                    )
                 )

@@ -1,5 +1,8 @@
 """In-memory token buckets: tokens accumulate over time, and each admitted request takes one.
 
+Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
+service.
+
 Invariants:
 - The rate bounds the average and the capacity bounds the burst: at most `capacity + t / token_ms` requests are admitted
   in any interval t.
@@ -13,7 +16,7 @@ from collections.abc import Callable
 
 import msgspec
 
-USERS_MAX = 10_000
+MAX_USERS = 10_000
 
 
 class BucketConfig(msgspec.Struct, frozen=True):
@@ -24,15 +27,15 @@ class BucketConfig(msgspec.Struct, frozen=True):
 
 
 class Bucket(msgspec.Struct, frozen=True):
-    """A bucket's token count as of `at_ms`."""
+    """A bucket's token count as of `updated_ms`."""
 
     tokens: float
-    at_ms: float
+    updated_ms: float
 
-    def filled(self, config: BucketConfig, now_ms: float) -> Bucket:
+    def refilled(self, config: BucketConfig, now_ms: float) -> Bucket:
         """Return the bucket refilled up to `now_ms`."""
-        elapsed_ms = max(0.0, now_ms - self.at_ms)
-        return Bucket(min(config.capacity, self.tokens + elapsed_ms / config.token_ms), max(now_ms, self.at_ms))
+        elapsed_ms = max(0.0, now_ms - self.updated_ms)
+        return Bucket(min(config.capacity, self.tokens + elapsed_ms / config.token_ms), max(now_ms, self.updated_ms))
 
 
 class TokenBuckets:
@@ -43,16 +46,16 @@ class TokenBuckets:
         self._buckets: dict[str, Bucket] = {}
 
     async def admit(self, user: str, now_ms: float) -> bool:
-        bucket = self._filled(user, now_ms)
+        bucket = self._refill(user, now_ms)
         admitted = bucket.tokens >= 1
-        self._buckets[user] = Bucket(bucket.tokens - 1, bucket.at_ms) if admitted else bucket
+        self._buckets[user] = Bucket(bucket.tokens - 1, bucket.updated_ms) if admitted else bucket
         return admitted
 
     async def level(self, user: str, now_ms: float) -> float:
         """Return the number of tokens in the user's bucket."""
-        return self._filled(user, now_ms).tokens
+        return self._refill(user, now_ms).tokens
 
-    def _filled(self, user: str, now_ms: float) -> Bucket:
+    def _refill(self, user: str, now_ms: float) -> Bucket:
         if user not in self._buckets:
-            assert len(self._buckets) < USERS_MAX
-        return self._buckets.get(user, Bucket(0.0, now_ms)).filled(self._get_config(), now_ms)
+            assert len(self._buckets) < MAX_USERS
+        return self._buckets.get(user, Bucket(0.0, now_ms)).refilled(self._get_config(), now_ms)

@@ -1,6 +1,9 @@
 """A fraud service that checks payments one at a time at a fixed rate, and drops them when its queue is full.
 
-It is the same in both variants; only the broken gateway admits enough traffic to overflow it.
+Runs as the process `fraud` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
+overloads a fraud service.
+
+This process is the same in both variants; only the broken gateway admits enough traffic to overflow it.
 
 Invariants:
 - Every request gets one ledger record, queued or dropped, before the response is sent.
@@ -25,22 +28,22 @@ async def main(process: Process) -> None:
     args = process.args
     ledger = Ledger.open(process.ledger_path, process.tasks)
     clock = asyncio.get_running_loop().time
-    checks = CheckQueue(int(args["queue"]), args["check_ms"] / 1_000, clock())
+    queue = CheckQueue(int(args["queue"]), args["check_ms"] / 1_000, clock())
 
     async def check(call: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         now_s = clock()
         user = call["user"]
         gateway = call["gateway"]
-        kinds = ["queued" if checks.enqueue(request, now_s) else "dropped" for request in call["requests"]]
-        lines = zip(kinds, call["requests"], strict=True)
+        kinds = ["queued" if queue.enqueue(request, now_s) else "dropped" for request in call["requests"]]
+        outcomes = zip(kinds, call["requests"], strict=True)
         await asyncio.gather(
-            *(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in lines)
+            *(ledger.append(kind, user=user, gateway=gateway, request=request) for kind, request in outcomes)
         )
         return OK, {"served": kinds.count("queued"), "dropped": kinds.count("dropped")}
 
     async def trace_queue_length() -> None:
         while True:
-            process.trace("fraud.queue", waiting=checks.waiting(clock()))
+            process.trace("fraud.queue", waiting=queue.length(clock()))
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_queue_length())
@@ -51,25 +54,25 @@ async def main(process: Process) -> None:
 class CheckQueue:
     """A bounded queue that completes one check every `check_s`. All times are seconds on the same clock."""
 
-    def __init__(self, room: int, check_s: float, now_s: float) -> None:
-        self._capacity = room
+    def __init__(self, capacity: int, check_s: float, now_s: float) -> None:
+        self._capacity = capacity
         self._check_s = check_s
         self._queue: deque[str] = deque()
-        self._done_s = now_s  # when the current or most recent check completes
+        self._next_completion_s = now_s  # when the current or most recent check completes
 
     def enqueue(self, request: str, now_s: float) -> bool:
         """Enqueue a request. Return False if the queue is full."""
-        if self.waiting(now_s) >= self._capacity:
+        if self.length(now_s) >= self._capacity:
             return False
         if not self._queue:
-            self._done_s = max(self._done_s, now_s) + self._check_s
+            self._next_completion_s = max(self._next_completion_s, now_s) + self._check_s
         self._queue.append(request)
         return True
 
-    def waiting(self, now_s: float) -> int:
+    def length(self, now_s: float) -> int:
         """Return the number of unfinished checks, including the one in progress."""
-        while self._queue and self._done_s <= now_s:
+        while self._queue and self._next_completion_s <= now_s:
             self._queue.popleft()
             if self._queue:
-                self._done_s += self._check_s
+                self._next_completion_s += self._check_s
         return len(self._queue)

@@ -1,11 +1,14 @@
 """A payment API gateway that rate-limits each user with a token bucket.
 
+Runs as the process `gateway` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
+overloads a fraud service.
+
 Broken: the capacity is 6,000, a full minute of tokens. Fixed: the capacity is 200.
 
 Process args:
     service: The upstream process.
-    second_ms: The real duration of one second of the incident report.
-    rate: The tokens added per report second.
+    second_ms: How long one second of the original report lasts in this run, which is six times faster.
+    rate: The tokens added per `second_ms`.
     user, look_ms: The user whose bucket level is traced, and the interval between trace events.
 
 Settings: `capacity`, `clock_source`, `store`.
@@ -26,30 +29,31 @@ from scenarios.kit.process import Process
 async def main(process: Process) -> None:
     args = process.args
 
-    def size() -> BucketConfig:
+    def bucket_config() -> BucketConfig:
         return BucketConfig(float(process.toggle("capacity")), args["second_ms"] / float(args["rate"]))
 
-    buckets = await _open_buckets(process, size)
+    buckets = await _open_buckets(process, bucket_config)
 
-    def clock(request: dict[str, Any]) -> float:
+    def refill_time_ms(request: dict[str, Any]) -> float:
         """Return the refill time in ms: the request's timestamp or the gateway's wall clock."""
         return float(request["at_ms"]) if process.toggle("clock_source") == "client" else process.wall_us() / 1_000
 
     async def trace_level() -> None:
         while True:
             level = await buckets.level(args["user"], process.wall_us() / 1_000)
-            process.trace("bucket.level", user=args["user"], tokens=int(level), capacity=size().capacity)
+            process.trace("bucket.level", user=args["user"], tokens=int(level), capacity=bucket_config().capacity)
             await asyncio.sleep(args["look_ms"] / 1_000)
 
     process.tasks.create_task(trace_level())
-    await gateway.run(process, lambda: buckets, clock)
+    await gateway.run(process, lambda: buckets, refill_time_ms)
 
 
-async def _open_buckets(process: Process, size: Callable[[], BucketConfig]) -> TokenBuckets | RedisBuckets:
+async def _open_buckets(process: Process, bucket_config: Callable[[], BucketConfig]) -> TokenBuckets | RedisBuckets:
+    """Return the buckets that the `store` setting selects: in memory or in Redis."""
     if process.toggle("store") == "local":
-        return TokenBuckets(size)
+        return TokenBuckets(bucket_config)
     from cluster.backends.redis.client import RedisClient  # imported lazily: it takes about 250 ms to load
 
     redis = RedisClient(process.backends["redis"][0])
     await redis.ping()
-    return RedisBuckets(redis, process.key_prefix, size, lambda: process.toggle("clock_source") == "redis")
+    return RedisBuckets(redis, process.key_prefix, bucket_config, lambda: process.toggle("clock_source") == "redis")

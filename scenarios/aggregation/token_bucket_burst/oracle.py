@@ -1,9 +1,16 @@
-"""Oracle: check the fraud service's ledger and the clients' history against the intended rate limit.
+"""Oracle: check that the payment gateway's token bucket protected the fraud service from bursts.
 
-Violations: arrivals exceed a burst of 200 plus 100 per second (whatever the gateway's settings), a payment is dropped
-unchecked, or more than 5% of carol's steady requests are rejected.
+Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
+service.
 
-Coverage: mallory was idle for a minute, her bucket refilled, and she then sent 6,000 requests at once.
+The user mallory goes idle and then sends a burst, and the user carol sends steadily. The run is six times faster than
+the original report; durations in this module are in seconds of the report.
+
+Violations: arrivals at the fraud service exceed a burst of 200 plus 100 per second (whatever the gateway's settings), a
+payment is dropped unchecked, or more than 5% of carol's requests are rejected.
+
+Coverage (required for a conclusive run): mallory was idle for a minute, her bucket refilled, and she then sent 6,000
+requests at once.
 """
 
 from __future__ import annotations
@@ -13,13 +20,13 @@ from collections.abc import Iterator
 from scenarios.records import Evidence, Judgement, Line, Params, Records, once_each
 
 SECOND_NS = 1e9 / 6  # one second of the incident report; the run is six times faster
-BURST = 200
-PER_SECOND = 100
+MAX_BURST = 200
+RATE_PER_SECOND = 100
 IDLE_SECONDS = 60
-AT_ONCE_SECONDS = 30  # maximum duration of the burst, in report seconds
+MAX_BURST_SECONDS = 30  # maximum duration of the burst, in report seconds
 # On a busy machine, requests admitted over half a second of real time (3 report seconds) may arrive together.
-BUNCHED_SECONDS = 3
-REFUSED_SHARE = 0.05  # tolerated share of rejected requests for a steady user
+ARRIVAL_JITTER_SECONDS = 3
+MAX_REJECTED_FRACTION = 0.05  # tolerated share of rejected requests for a steady user
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -31,41 +38,50 @@ def judge(records: Records, params: Params) -> Judgement:
     history = records.history("users")
     responses = [line for line in history if line["type"] == "ok"]
     sent = [line for line in history if line["type"] == "invoke" and line["value"]["user"] == "mallory"]
-    burst = _after_the_pause(sent, IDLE_SECONDS * second_ns)
+    burst = _requests_after_idle(sent, IDLE_SECONDS * second_ns)
     burst_size = sum(len(line["value"]["requests"]) for line in burst)
     coverage = {
         "mallory was idle for a minute": bool(burst),
         "mallory then sent 6000 requests at once": burst_size == 6_000
-        and burst[-1]["time"] - burst[0]["time"] < AT_ONCE_SECONDS * second_ns,
+        and burst[-1]["time"] - burst[0]["time"] < MAX_BURST_SECONDS * second_ns,
         "her bucket was full or held a minute's worth of tokens": bool(burst)
-        and _was_full(records, rate, burst[0]["time"]),
+        and _was_bucket_full(records, rate, burst[0]["time"]),
         "every admitted request reached the fraud service exactly once": once_each(history, arrived),
     }
-    rejected = {
+    rejected_counts = {
         user: sum(line["value"]["refused"] for line in responses if line["value"]["user"] == user) for user in users
     }
     finished = {"all clients finished": records.all_done()}
-    fix_checks = {"mallory's requests beyond the burst limit were rejected": rejected.get("mallory", 0) > 0}
+    fix_checks = {"mallory's requests beyond the burst limit were rejected": rejected_counts.get("mallory", 0) > 0}
     dropped = [line for line in arrived if line["kind"] == "dropped"]
-    over = [
+    excess = [
         line
         for user in users
         for line in _arrivals_beyond_burst([line for line in arrived if line["user"] == user], second_ns)
     ]
-    violations = (*map(_burst_evidence, over), *map(_drop_evidence, dropped), *_steady_users_rejected(responses, users))
-    metrics: dict[str, int | float] = {"over_burst": len(over), "dropped": len(dropped)}
+    violations = (
+        *map(_burst_evidence, excess),
+        *map(_drop_evidence, dropped),
+        *_steady_users_rejected(responses, users),
+    )
+    metrics: dict[str, int | float] = {"over_burst": len(excess), "dropped": len(dropped)}
     for user in users:
-        metrics |= {f"{user}_arrived": sum(line["user"] == user for line in arrived), f"{user}_refused": rejected[user]}
+        metrics |= {
+            f"{user}_arrived": sum(line["user"] == user for line in arrived),
+            f"{user}_refused": rejected_counts[user],
+        }
     return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
-def _after_the_pause(sent: list[Line], idle_ns: float) -> list[Line]:
+def _requests_after_idle(sent: list[Line], idle_ns: float) -> list[Line]:
     """Return the requests sent after the idle period, or [] unless there was exactly one such period."""
-    pauses = [index for index in range(1, len(sent)) if sent[index]["time"] - sent[index - 1]["time"] >= idle_ns]
-    return sent[pauses[0] :] if len(pauses) == 1 else []
+    resume_indexes = [
+        index for index in range(1, len(sent)) if sent[index]["time"] - sent[index - 1]["time"] >= idle_ns
+    ]
+    return sent[resume_indexes[0] :] if len(resume_indexes) == 1 else []
 
 
-def _was_full(records: Records, rate: float, now_ns: int) -> bool:
+def _was_bucket_full(records: Records, rate: float, now_ns: int) -> bool:
     """Return whether the last bucket level traced before `now_ns` was at least 95% of the expected refill."""
     samples = [line for line in records.trace("gateway", "bucket.level") if line["mono_ns"] < now_ns]
     return bool(samples) and samples[-1]["tokens"] >= 0.95 * min(samples[-1]["capacity"], rate * IDLE_SECONDS)
@@ -75,9 +91,9 @@ def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Li
     """Yield the arrivals that a correctly sized bucket would have rejected."""
     level = 0.0
     previous_ns = 0
-    capacity = BURST + BUNCHED_SECONDS * PER_SECOND
+    capacity = MAX_BURST + ARRIVAL_JITTER_SECONDS * RATE_PER_SECOND
     for line in arrived:
-        level = max(0.0, level - (line["mono_ns"] - previous_ns) / second_ns * PER_SECOND)
+        level = max(0.0, level - (line["mono_ns"] - previous_ns) / second_ns * RATE_PER_SECOND)
         previous_ns = line["mono_ns"]
         if level + 1 > capacity:
             yield line
@@ -88,7 +104,7 @@ def _arrivals_beyond_burst(arrived: list[Line], second_ns: float) -> Iterator[Li
 def _burst_evidence(line: Line) -> Evidence:
     text = (
         f"{line['request']}: admitted after {line['user']} had used "
-        f"up the allowed burst of {BURST} plus {PER_SECOND} per second"
+        f"up the allowed burst of {MAX_BURST} plus {RATE_PER_SECOND} per second"
     )
     return Evidence("over_burst", (line.where,), text, subjects=())
 
@@ -104,9 +120,9 @@ def _drop_evidence(line: Line) -> Evidence:
 
 def _steady_users_rejected(responses: list[Line], users: dict[str, dict[str, int]]) -> Iterator[Evidence]:
     """Yield the rejections beyond the tolerated share for each user that sends no burst."""
-    for user in (user for user, intent in users.items() if not intent["burst"]):
+    for user in (user for user, plan in users.items() if not plan["burst"]):
         lines = [line for line in responses if line["value"]["user"] == user for _ in range(line["value"]["refused"])]
-        for line in lines[int(users[user]["requests"] * REFUSED_SHARE) :]:
+        for line in lines[int(users[user]["requests"] * MAX_REJECTED_FRACTION) :]:
             yield Evidence(
                 "refused_below_the_rate",
                 (line.where,),

@@ -1,4 +1,11 @@
-"""Workload (an idle minute, then 6,000 requests at once) and metamorphic cases that vary the token bucket."""
+"""The workload and the metamorphic test cases of the token-bucket-burst incident.
+
+In this incident, an oversized token bucket admits a burst that overloads a fraud service.
+
+Workload: an idle minute, then 6,000 requests at once.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the token bucket.
+"""
 
 from __future__ import annotations
 
@@ -9,12 +16,11 @@ from scenarios.model import Metamorphic
 
 
 def workload(_rng: random.Random) -> list[dict[str, Any]]:
-    """Return the users. In report time, mallory sends 50/s for 12 s before going idle, and carol 30/s for 84 s."""
+    """Return the users. In unscaled time, mallory sends 50/s for 12 s before going idle, and carol 30/s for 84 s."""
     return [{"user": "mallory", "requests": 6_600, "burst": 6_000}, {"user": "carol", "requests": 2_520, "burst": 0}]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="half the refill rate",

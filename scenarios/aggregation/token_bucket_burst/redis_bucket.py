@@ -1,5 +1,8 @@
 """Token buckets stored in Redis hashes, so that gateways can share them and they survive a gateway restart.
 
+Part of the token-bucket-burst incident, in which an oversized token bucket admits a burst that overloads a fraud
+service.
+
 One script refills the bucket and takes tokens atomically. It uses the caller's timestamp or the Redis clock.
 """
 
@@ -15,7 +18,7 @@ if TYPE_CHECKING:
 
 # ARGV: capacity, ms per token, current time in ms or 'TIME', tokens to take. Returns the level before taking, as a
 # string because Redis truncates Lua numbers to integers.
-TAKE = """
+TAKE_TOKENS_SCRIPT = """
 local capacity, token_ms, now = tonumber(ARGV[1]), tonumber(ARGV[2]), tonumber(ARGV[3])
 if not now then
     local time = redis.call('TIME')
@@ -33,15 +36,15 @@ return string.format('%.17g', tokens)
 
 
 class RedisBuckets:
-    """One token bucket per user in Redis. `server_clock` returns whether to refill by the Redis clock."""
+    """One token bucket per user in Redis. `uses_server_clock` returns whether to refill by the Redis clock."""
 
     def __init__(
-        self, redis: RedisClient, prefix: str, config: Callable[[], BucketConfig], server_clock: Callable[[], bool]
+        self, redis: RedisClient, prefix: str, config: Callable[[], BucketConfig], uses_server_clock: Callable[[], bool]
     ) -> None:
         self._redis = redis
         self._prefix = prefix
         self._get_config = config
-        self._server_clock = server_clock
+        self._uses_server_clock = uses_server_clock
 
     async def admit(self, user: str, now_ms: float) -> bool:
         return await self._take(user, now_ms, 1) >= 1
@@ -52,8 +55,8 @@ class RedisBuckets:
     async def _take(self, user: str, now_ms: float, tokens: int) -> float:
         """Take `tokens` from the user's bucket if it has enough, and return the previous level."""
         config = self._get_config()
-        now = "TIME" if self._server_clock() else repr(now_ms)
-        before = await self._redis.script(
-            TAKE, (f"{self._prefix}tb:{user}",), repr(config.capacity), repr(config.token_ms), now, tokens
+        now = "TIME" if self._uses_server_clock() else repr(now_ms)
+        previous_level = await self._redis.script(
+            TAKE_TOKENS_SCRIPT, (f"{self._prefix}tb:{user}",), repr(config.capacity), repr(config.token_ms), now, tokens
         )
-        return float(before)
+        return float(previous_level)

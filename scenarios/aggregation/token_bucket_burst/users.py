@@ -1,5 +1,8 @@
 """Two payment API users: carol sends steadily, while mallory sends briefly, goes idle and then sends a burst.
 
+Runs as the process `users` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
+overloads a fraud service.
+
 The traffic is the same in both variants.
 
 Process args:
@@ -16,7 +19,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.traffic import Traffic, split_into_pipelines
 
 GATEWAY = "gateway"
-STEADY_PIPELINE = 5
+STEADY_PIPELINE_SIZE = 5
 
 
 async def main(process: Process) -> None:
@@ -32,14 +35,17 @@ async def main(process: Process) -> None:
                     )
                 )
             else:
-                steady = split_into_pipelines(requests, STEADY_PIPELINE)
-                senders.create_task(traffic.send_steadily(GATEWAY, user["user"], steady, process.args["steady_ms"]))
+                pipelines = split_into_pipelines(requests, STEADY_PIPELINE_SIZE)
+                senders.create_task(traffic.send_steadily(GATEWAY, user["user"], pipelines, process.args["steady_ms"]))
 
 
 async def _send_with_burst(process: Process, traffic: Traffic, user: str, warmup: list[str], burst: list[str]) -> None:
-    await traffic.send_steadily(GATEWAY, user, split_into_pipelines(warmup, STEADY_PIPELINE), process.args["warm_ms"])
+    """Send `warmup` steadily, stay idle for `idle_ms`, and then send all of `burst` at once."""
+    await traffic.send_steadily(
+        GATEWAY, user, split_into_pipelines(warmup, STEADY_PIPELINE_SIZE), process.args["warm_ms"]
+    )
     await asyncio.sleep(process.args["idle_ms"] / 1_000)
     process.trace("users.burst", user=user)
-    async with asyncio.TaskGroup() as sending:
-        for part in split_into_pipelines(burst):
-            sending.create_task(traffic.send(GATEWAY, user, part))
+    async with asyncio.TaskGroup() as senders:
+        for pipeline in split_into_pipelines(burst):
+            senders.create_task(traffic.send(GATEWAY, user, pipeline))

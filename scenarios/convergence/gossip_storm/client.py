@@ -1,10 +1,13 @@
 """A cluster client that routes requests by a cached slot map and follows MOVED redirects.
 
-It is the same in both variants; it is redirected for longer when the nodes' maps are stale.
+Runs as the processes `c1` to `c4` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
+slowly during a rolling restart.
+
+This process is the same in both variants; it is redirected for longer when the nodes' maps are stale.
 
 Invariants:
 - A MOVED response corrects the requested slot and triggers a full map refresh from a random node.
-- A request is redirected at most `HOPS_MAX` times, because two stale nodes can redirect to each other.
+- A request is redirected at most `MAX_REDIRECTS` times, because two stale nodes can redirect to each other.
 
 Process args:
     requests: The workload, one `slot` each, repeated until the run ends.
@@ -24,9 +27,9 @@ from scenarios.convergence.gossip_storm.slotmap import SlotCache
 from scenarios.kit.calls import OK, Answer, Caller, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
-HOPS_MAX = 5
+MAX_REDIRECTS = 5
 _TIMEOUT_MS = 1_000.0
-_BACK_OFF_S = 0.05
+_BACKOFF_S = 0.05
 
 
 async def main(process: Process) -> None:
@@ -38,6 +41,8 @@ async def main(process: Process) -> None:
 
 
 class Client:
+    """Sends the workload's requests and tracks how many of them are redirected."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
         self._nodes = node_names(process.args["nodes"])
@@ -54,6 +59,7 @@ class Client:
             await asyncio.sleep(self._process.args["every_ms"] / 1_000)
 
     async def trace_redirect_rate(self) -> None:
+        """Trace the percentage of redirected requests in each `tell_ms` interval, forever."""
         while True:
             await asyncio.sleep(self._process.args["tell_ms"] / 1_000)
             percent = 100 * self._redirected / self._requests if self._requests else 0.0
@@ -68,16 +74,16 @@ class Client:
         node = self._cache.node_of(slot)
         self._requests += 1
         while (response := await self._call(node, "get", slot=slot)) is None or response.status != OK:
-            if hops == HOPS_MAX:
+            if hops == MAX_REDIRECTS:
                 history.fail(index, "get", {"slot": slot, "hops": hops})
                 return
             hops += 1
             if response is None:  # the node may be restarting
-                await asyncio.sleep(_BACK_OFF_S)
+                await asyncio.sleep(_BACKOFF_S)
             await self._refresh()
             if response is not None:
                 self._redirected += hops == 1
-                self._cache.moved(slot, response.body["to"])
+                self._cache.apply_redirect(slot, response.body["to"])
             node = self._cache.node_of(slot)
         history.ok(index, "get", {"slot": slot, "node": node, "hops": hops})
 

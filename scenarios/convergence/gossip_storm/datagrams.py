@@ -1,5 +1,8 @@
 """The gossip transport: Unix datagram sockets in the run's private directory, which other users cannot access.
 
+Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
+restart.
+
 As on a real network, messages are lost when the receiver is down or cannot keep up.
 """
 
@@ -33,13 +36,13 @@ _decoder = msgspec.msgpack.Decoder(_Datagram)
 class GossipSocket:
     """One node's gossip socket.
 
-    `hear(sender, message)` is called for each incoming message. `lost` counts the datagrams that could not be sent or
-    decoded.
+    `on_message(sender, message)` is called for each incoming message. `lost` counts the datagrams that could not be
+    sent or decoded.
     """
 
-    def __init__(self, folder: Path, node: NodeId, on_message: Callable[[NodeId, GossipMessage], None]) -> None:
+    def __init__(self, directory: Path, node: NodeId, on_message: Callable[[NodeId, GossipMessage], None]) -> None:
         self.lost = 0
-        self._folder = folder
+        self._directory = directory
         self._node = node
         self._on_message = on_message
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
@@ -50,13 +53,13 @@ class GossipSocket:
         self._socket.bind(str(path))
         asyncio.get_running_loop().add_reader(self._socket, self._read)
 
-    def send(self, to: Iterable[tuple[NodeId, GossipMessage]]) -> None:
+    def send(self, messages: Iterable[tuple[NodeId, GossipMessage]]) -> None:
         """Send each message to its node. Consecutive sends of the same message are encoded once."""
-        last: GossipMessage | None = None
+        last_encoded: GossipMessage | None = None
         data = b""
-        for node, message in to:
-            if message is not last:
-                last = message
+        for node, message in messages:
+            if message is not last_encoded:
+                last_encoded = message
                 data = _encoder.encode(_Datagram(self._node, message))
             self._send(node, data)
 
@@ -71,7 +74,7 @@ class GossipSocket:
         self._socket.close()
 
     def _path(self, node: NodeId) -> Path:
-        return self._folder / f"{node}.gossip"
+        return self._directory / f"{node}.gossip"
 
     def _read(self) -> None:
         for _ in range(READ_BATCH_MAX):

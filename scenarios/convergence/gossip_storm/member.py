@@ -1,5 +1,10 @@
 """The state machine of a cluster node, without I/O: a slot map that is spread by faultline's gossip protocol.
 
+Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
+restart.
+
+Slots move between nodes in ranges of 20. Each move has an epoch, a number that orders it among all moves.
+
 Invariants:
 - The owner of a range publishes its epoch as one of its gossip keys. Nodes that are not part of a move learn of it only
   by gossip.
@@ -25,7 +30,7 @@ BOOSTED_FANOUT = 6
 BOOST_MS = 3_000
 DELTA = "delta"
 
-Sends = list[tuple[NodeId, GossipMessage]]
+OutgoingMessages = list[tuple[NodeId, GossipMessage]]
 
 
 class GossipConfig(msgspec.Struct, frozen=True):
@@ -36,11 +41,11 @@ class GossipConfig(msgspec.Struct, frozen=True):
 
 
 class SavedState(msgspec.Struct, frozen=True, array_like=True):
-    """A node's persistent state. `life` is its generation number, and `heard` its gossip state about other nodes."""
+    """A node's persistent state. `generation` counts its starts, and `peer_states` is its gossip state about others."""
 
-    life: int
+    generation: int
     claims: tuple[Claim, ...]
-    heard: tuple[Delta, ...] = ()
+    peer_states: tuple[Delta, ...] = ()
 
 
 def build_gossip_config(settings: Mapping[str, str], scale: float) -> GossipConfig:
@@ -57,42 +62,46 @@ def build_gossip_config(settings: Mapping[str, str], scale: float) -> GossipConf
 
 
 class Member:
-    """A node's slot map and gossip state. It starts in generation `saved.life + 1`."""
+    """A node's slot map and gossip state. It starts in generation `saved.generation + 1`."""
 
     def __init__(
         self, node: NodeId, nodes: tuple[NodeId, ...], saved: SavedState, config: GossipConfig, rng: Rng
     ) -> None:
         self.slots = SlotMap(saved.claims)
         self._node = node
-        self._generation = saved.life + 1
+        self._generation = saved.generation + 1
         self._config = config
         self._gossip = Gossip(node, nodes, self._generation, config.policy, rng)
         self._boosted_until: Micros = 0
-        self._gossip.step(GossipReceived(node, Ack2(saved.heard)), 0)  # restore the saved state of the other nodes
+        self._gossip.step(
+            GossipReceived(node, Ack2(saved.peer_states)), 0
+        )  # restore the saved state of the other nodes
         for range_, claim in enumerate(saved.claims):
             if claim.owner == node and claim.epoch:
                 self._gossip.step(SetKey(_range_key(range_), str(claim.epoch)), 0)
 
-    def saved(self) -> SavedState:
+    def state_to_save(self) -> SavedState:
+        """Return the state that must survive a restart."""
         return SavedState(self._generation, self.slots.claims, self._gossip.peer_states())
 
     def deadline(self) -> Micros:
+        """Return the time at which `tick` must be called next."""
         return self._gossip.deadline()
 
-    def retune(self, config: GossipConfig) -> None:
+    def reconfigure(self, config: GossipConfig) -> None:
         """Apply new gossip settings and cancel any fanout boost."""
         self._config = config
         self._boosted_until = 0
         self._gossip.retune(config.policy)
 
-    def tick(self, now: Micros) -> Sends:
+    def tick(self, now: Micros) -> OutgoingMessages:
         """Advance the gossip timer and return the messages to send."""
         if self._boosted_until and now >= self._boosted_until:
             self._boosted_until = 0
             self._gossip.retune(self._config.policy)
         return self._step(Tick(), now)[0]
 
-    def receive(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[Sends, bool]:
+    def receive(self, sender: NodeId, message: GossipMessage, now: Micros) -> tuple[OutgoingMessages, bool]:
         """Handle a gossip message. Return the messages to send and whether the slot map changed."""
         return self._step(GossipReceived(sender, message), now)
 
@@ -105,7 +114,8 @@ class Member:
                 self._step(SetKey(_range_key(range_), str(claim.epoch)), now)
         return changed
 
-    def _step(self, input: GossipInput, now: Micros) -> tuple[Sends, bool]:
+    def _step(self, input: GossipInput, now: Micros) -> tuple[OutgoingMessages, bool]:
+        """Pass an input to the gossip protocol. Return the messages to send and whether the slot map changed."""
         ready: GossipReady = self._gossip.step(input, now)
         changed = [
             self.slots.apply_claim(*_parse_claim(update.key, update.text, update.origin)) for update in ready.learned

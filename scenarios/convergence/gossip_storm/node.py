@@ -1,12 +1,15 @@
 """A cluster node process: it serves the slots that it believes it owns and redirects other requests with MOVED.
 
+Runs as the processes `n1` to `n50` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
+slowly during a rolling restart.
+
 Broken: each gossip message carries the entries of two random nodes. Fixed: messages carry the entries that the receiver
 lacks, with push-pull and a temporary fanout boost.
 
 The node persists a map change before acting on it, and a restarted node resumes from the saved map.
 
-Process args: `nodes` (the cluster size; nodes are named `n1`, `n2`, …), `second_ms` (the real duration of one second of
-the incident spec).
+Process args: `nodes` (the cluster size; nodes are named `n1`, `n2`, …), `second_ms` (1,000 multiplied by the run's
+time scale).
 """
 
 from __future__ import annotations
@@ -29,17 +32,18 @@ from scenarios.kit.process import Process
 from scenarios.lines import write_atomically
 
 MOVED = 301
-TOGGLES = ("fanout", "boost", "payload", "interval_ms", "pull")
+GOSSIP_SETTINGS = ("fanout", "boost", "payload", "interval_ms", "pull")
 
 
-def state_path(work: Path, node: NodeId) -> Path:
+def state_path(work_dir: Path, node: NodeId) -> Path:
     """Return the path of a node's state file, which holds a `SavedState` as MessagePack."""
-    return work / f"{node}.conf"
+    return work_dir / f"{node}.conf"
 
 
-def read_saved(work: Path, node: NodeId) -> SavedState | None:
+def read_saved_state(work_dir: Path, node: NodeId) -> SavedState | None:
+    """Read a node's state file. Return None if the node has not saved its state yet."""
     try:
-        return msgspec.msgpack.decode(state_path(work, node).read_bytes(), type=SavedState)
+        return msgspec.msgpack.decode(state_path(work_dir, node).read_bytes(), type=SavedState)
     except FileNotFoundError:
         return None
 
@@ -59,11 +63,13 @@ async def main(process: Process) -> None:
 
 
 class Node:
+    """A node's RPC handlers and gossip loop, which connect its `Member` state machine to sockets and the disk."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
         nodes = node_names(process.args["nodes"])
         # The first start models a long-running cluster: every node owns one range, and all maps agree.
-        saved = read_saved(process.work, process.name) or SavedState(0, tuple(Claim(0, node) for node in nodes))
+        saved = read_saved_state(process.work, process.name) or SavedState(0, tuple(Claim(0, node) for node in nodes))
         self._config = self._current_config()
         self._member = Member(process.name, nodes, saved, self._config, process.rng)
         self._save()
@@ -75,17 +81,20 @@ class Node:
             await asyncio.sleep(max(0, self._member.deadline() - now_us()) / 1e6)
             if (config := self._current_config()) != self._config:
                 self._config = config
-                self._member.retune(config)
+                self._member.reconfigure(config)
             self.datagrams.send(self._member.tick(now_us()))
 
     async def get(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Serve a slot that this node owns, or redirect the client to the owner in this node's map."""
         owner = self._member.slots.owner_of(args["slot"])
         return (OK, {}) if owner == self._process.name else (MOVED, {"to": owner})
 
     async def slots(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Return this node's slot map, as the owner of each range."""
         return OK, {"owners": self._member.slots.owners}
 
     async def assign(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Apply a slot move from the rollout."""
         if self._member.assign(args["range"], Claim(args["epoch"], args["owner"]), now_us()):
             self._save()
         return OK, {}
@@ -99,10 +108,10 @@ class Node:
     def _save(self) -> None:
         """Write the node's state to disk atomically."""
         write_atomically(
-            state_path(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.saved())
+            state_path(self._process.work, self._process.name), msgspec.msgpack.encode(self._member.state_to_save())
         )
 
     def _current_config(self) -> GossipConfig:
         return build_gossip_config(
-            {name: self._process.toggle(name) for name in TOGGLES}, self._process.args["second_ms"] / 1_000
+            {name: self._process.toggle(name) for name in GOSSIP_SETTINGS}, self._process.args["second_ms"] / 1_000
         )

@@ -1,10 +1,16 @@
-"""Oracle: compare the slot maps on the nodes' disks with the actual moves, and measure the time to converge.
+"""Oracle: compare the nodes' slot maps with the actual slot moves, and measure the time to converge.
+
+Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
+restart.
+
+The rollout process records each move ("moved") in its ledger. It also samples the maps on the nodes' disks; each "map"
+record has the number of its sample in the field `look`.
 
 Violations: each second that convergence takes beyond two seconds after the last move, and each request after that
 deadline that finds no owner within five hops.
 
-Coverage: every node was restarted, every range moved, the clients sent requests, and all nodes were running after the
-last move. A node that is down has a stale map for a different reason.
+Coverage (required for a conclusive run): every node was restarted, every range moved, the clients sent requests, and
+all nodes were running after the last move. A node that is down has a stale map for a different reason.
 """
 
 from __future__ import annotations
@@ -18,9 +24,9 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records
 ROLLOUT = "rollout"
 NODES = tuple(f"n{number}" for number in range(1, 51))
 CLIENTS = ("c1", "c2", "c3", "c4")
-ALLOWED_MS = 2_000
-REQUESTS_MIN = 100  # successful responses per client
-REDIRECTED_MAX = 0.01  # share of one second's requests; clients notice a higher redirect rate
+CONVERGENCE_DEADLINE_MS = 2_000
+MIN_RESPONSES = 100  # successful responses per client
+MAX_REDIRECTED_FRACTION = 0.01  # share of one second's requests; clients notice a higher redirect rate
 
 
 class MapSample(msgspec.Struct):
@@ -45,30 +51,32 @@ def judge(records: Records, params: Params) -> Judgement:
     second_ns = 1e9 * params.scale
     last_move_ns = max((line["mono_ns"] for line in moves), default=0)
     samples = [sample for sample in _group_samples(maps) if sample.at_ns > last_move_ns > 0]
-    converged = next(
+    converged_sample = next(
         (sample for sample in samples if len(sample.maps) == len(NODES) and not sample.stale_maps(owners)), None
     )
-    until_ns = (
-        converged.at_ns if converged is not None else max((sample.at_ns for sample in samples), default=last_move_ns)
+    end_ns = (
+        converged_sample.at_ns
+        if converged_sample is not None
+        else max((sample.at_ns for sample in samples), default=last_move_ns)
     )
-    late = [
+    overdue = [
         _stale_map_evidence(sample, owners, second)
-        for second, sample in _overdue_seconds(samples, last_move_ns, until_ns, second_ns)
+        for second, sample in _overdue_seconds(samples, last_move_ns, end_ns, second_ns)
     ]
     history = [line for client in CLIENTS for line in records.history(client)]
-    lost = list(_lost_requests(history, last_move_ns + ALLOWED_MS * 1e6 * params.scale))
-    sampled = [(line["look"], line["node"]) for line in maps]
+    lost_requests = list(_lost_requests(history, last_move_ns + CONVERGENCE_DEADLINE_MS * 1e6 * params.scale))
+    sample_keys = [(line["look"], line["node"]) for line in maps]
     return Judgement(
-        (*late, *lost),
-        _coverage(records, moves, last_move_ns, until_ns),
+        (*overdue, *lost_requests),
+        _check_coverage(records, moves, last_move_ns, end_ns),
         {
-            "converged_s": round((until_ns - last_move_ns) / second_ns, 2),
-            "rounds": round((until_ns - last_move_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
-            "redirected_s": _redirected_s(history, last_move_ns, second_ns),
+            "converged_s": round((end_ns - last_move_ns) / second_ns, 2),
+            "rounds": round((end_ns - last_move_ns) / (float(params.toggles["interval_ms"]) * 1e6 * params.scale)),
+            "redirected_s": _count_redirected_seconds(history, last_move_ns, second_ns),
         },
         finished={
-            "the maps converged or missed the deadline": converged is not None or bool(late),
-            "each map was recorded once per sample": len(sampled) == len(set(sampled)),
+            "the maps converged or missed the deadline": converged_sample is not None or bool(overdue),
+            "each map was recorded once per sample": len(sample_keys) == len(set(sample_keys)),
             "each slot move was recorded once": len(moves) == len({line["epoch"] for line in moves}),
         },
     )
@@ -83,12 +91,12 @@ def _group_samples(maps: Iterable[Line]) -> list[MapSample]:
 
 
 def _overdue_seconds(
-    samples: list[MapSample], last_move_ns: int, until_ns: int, second_ns: float
+    samples: list[MapSample], last_move_ns: int, end_ns: int, second_ns: float
 ) -> Iterator[tuple[int, MapSample]]:
     """Yield the number of each second started after the deadline, with the last sample taken before it."""
-    allowed_ns = ALLOWED_MS * second_ns / 1_000
+    allowed_ns = CONVERGENCE_DEADLINE_MS * second_ns / 1_000
     second = 0
-    while last_move_ns + allowed_ns + second * second_ns < until_ns:
+    while last_move_ns + allowed_ns + second * second_ns < end_ns:
         due_ns = last_move_ns + allowed_ns + second * second_ns
         second += 1
         yield second, [sample for sample in samples if sample.at_ns <= due_ns or sample is samples[0]][-1]
@@ -121,19 +129,19 @@ def _lost_requests(history: Iterable[Line], from_ns: float) -> Iterator[Evidence
             )
 
 
-def _redirected_s(history: Iterable[Line], last_move_ns: int, second_ns: float) -> int:
+def _count_redirected_seconds(history: Iterable[Line], last_move_ns: int, second_ns: float) -> int:
     """Count the seconds after the last move in which more than 1% of the requests were redirected."""
     by_second: dict[int, list[bool]] = {}
     for line in history:
         if line["type"] == "ok" and line["time"] > last_move_ns > 0:
             by_second.setdefault(int((line["time"] - last_move_ns) / second_ns), []).append(line["value"]["hops"] > 0)
-    return sum(sum(redirected) > REDIRECTED_MAX * len(redirected) for redirected in by_second.values())
+    return sum(sum(redirected) > MAX_REDIRECTED_FRACTION * len(redirected) for redirected in by_second.values())
 
 
-def _coverage(records: Records, moves: list[Line], last_move_ns: int, until_ns: int) -> dict[str, bool]:
+def _check_coverage(records: Records, moves: list[Line], last_move_ns: int, end_ns: int) -> dict[str, bool]:
     events: dict[str, list[Line]] = {node: [] for node in NODES}
     for line in records.supervisor():
-        if line["process"] in events and line["mono_ns"] <= until_ns:
+        if line["process"] in events and line["mono_ns"] <= end_ns:
             events[line["process"]].append(line)
     responses = {client: sum(line["type"] == "ok" for line in records.history(client)) for client in CLIENTS}
     return {
@@ -141,8 +149,8 @@ def _coverage(records: Records, moves: list[Line], last_move_ns: int, until_ns: 
             sum(line["event"] == "started" for line in node_events) > 1 for node_events in events.values()
         ),
         "every slot range was moved": {line["range"] for line in moves} == set(range(len(NODES))),
-        f"each client received at least {REQUESTS_MIN} responses": all(
-            count >= REQUESTS_MIN for count in responses.values()
+        f"each client received at least {MIN_RESPONSES} responses": all(
+            count >= MIN_RESPONSES for count in responses.values()
         ),
         "all nodes were running after the last move": last_move_ns > 0
         and all(

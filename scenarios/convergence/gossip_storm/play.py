@@ -1,4 +1,12 @@
-"""Workload (random slots to request) and metamorphic cases that vary the gossip payload, fanout and interval."""
+"""The workload and the metamorphic test cases of the gossip-storm incident.
+
+In this incident, a Redis-style cluster gossips slot moves too slowly during a rolling restart.
+
+Workload: random slots to request.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the gossip payload,
+fanout and interval.
+"""
 
 from __future__ import annotations
 
@@ -15,8 +23,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"slot": slot} for slot in rng.sample(range(SLOTS), REQUESTS)]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="full map in every message",

@@ -1,5 +1,8 @@
 """Slot ownership, without I/O: a node's map of claims with epochs, and a client's cache of owners.
 
+Part of the gossip-storm incident, in which a Redis-style cluster gossips slot moves too slowly during a rolling
+restart.
+
 Invariants:
 - Of two claims to a range, the higher epoch wins, and the greater owner name breaks ties. Nodes that have received the
   same claims have the same map, regardless of order or duplicates.
@@ -58,9 +61,9 @@ class SlotCache:
     def node_of(self, slot: int) -> str:
         return self._nodes[slot]
 
-    def moved(self, slot: int, to: str) -> None:
+    def apply_redirect(self, slot: int, owner: str) -> None:
         """Apply a MOVED redirect for one slot."""
-        self._nodes[slot] = to
+        self._nodes[slot] = owner
 
     def replace(self, owners: Iterable[str]) -> None:
         """Replace the cache with a node's map, even if that map is older."""

@@ -1,10 +1,15 @@
-"""Oracle: compare acknowledged profile updates with the data on the replicas' disks.
+"""Oracle: compare the profile updates that the store acknowledged with the data on the replicas' disks.
+
+Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
+
+In round 1, Europe and America update different fields of each profile concurrently. In round 2, America and then Europe
+update the email address. The processes `noon` and `night` dump the disks after round 1 and round 2.
 
 Violations: an acknowledged field is lost although no later write changed it, or an email update loses to the earlier
 value that its writer had read.
 
-Coverage: clock skew and latency were injected before the first write, both regions updated each profile concurrently,
-and Europe updated each email after reading America's update.
+Coverage (required for a conclusive run): clock skew and latency were injected before the first write, both regions
+updated each profile concurrently, and Europe updated each email after reading America's update.
 """
 
 from __future__ import annotations
@@ -16,68 +21,68 @@ import msgspec
 from scenarios.records import Evidence, Judgement, Line, Params, Records, read_from_ns
 
 REGIONS = ("europe", "america")
-NODES = 6
-TOGETHER_MS = 300  # two updates at most this far apart count as concurrent
-WHOLE = "profile"  # the column that holds the whole profile as JSON
+NODE_COUNT = 6
+CONCURRENCY_WINDOW_MS = 300  # two updates at most this far apart count as concurrent
+PROFILE_COLUMN = "profile"  # the column that holds the whole profile as JSON
 
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that every acknowledged profile update reached the replicas and was kept."""
     users = [item["user"] for item in records.truth()["workload"]]
-    changes = {region: [line for line in records.history(region) if line["f"] == "set"] for region in REGIONS}
+    updates = {region: [line for line in records.history(region) if line["f"] == "set"] for region in REGIONS}
     first_dump, second_dump = (
         [line for line in records.ledger(name) if line["kind"] == "held"] for name in ("noon", "night")
     )
     lost = [
-        *_lost_writes(changes, first_dump, 1, "lost_field"),
-        *_lost_writes({"europe": changes["europe"]}, second_dump, 2, "lost_later_write"),
+        *_lost_writes(updates, first_dump, 1, "lost_field"),
+        *_lost_writes({"europe": updates["europe"]}, second_dump, 2, "lost_later_write"),
     ]
-    concurrent = _count_concurrent_updates(changes, TOGETHER_MS * params.scale * 1e6)
-    later_updates = sum(_is_of_round(line, "ok", 2) for line in changes["europe"])
-    times = [line["time"] for lines in changes.values() for line in lines]
-    injected = {
+    concurrent = _count_concurrent_updates(updates, CONCURRENCY_WINDOW_MS * params.scale * 1e6)
+    later_updates = sum(_is_in_round(line, "ok", 2) for line in updates["europe"])
+    times = [line["time"] for lines in updates.values() for line in lines]
+    injected_faults = {
         line["do"] for line in records.faults() if line["phase"] == "landed" and line["mono_ns"] < min(times, default=0)
     }
     coverage = {
-        "clock skew and latency were injected before the first write": injected >= {"skew", "slow"},
+        "clock skew and latency were injected before the first write": injected_faults >= {"skew", "slow"},
         "both regions updated every profile concurrently": len(users) > 0 and concurrent == len(users),
         "Europe updated every email after reading America's update": len(users) > 0 and later_updates == len(users),
     }
     finished = {
-        "every replica was dumped after each round": {len(first_dump), len(second_dump)} == {NODES},
-        "all writes were acknowledged before the dumps": _acked_before_dump(changes, first_dump, 1)
-        and _acked_before_dump(changes, second_dump, 2),
+        "every replica was dumped after each round": {len(first_dump), len(second_dump)} == {NODE_COUNT},
+        "all writes were acknowledged before the dumps": _acked_before_dump(updates, first_dump, 1)
+        and _acked_before_dump(updates, second_dump, 2),
     }
-    fields = sum(evidence.rule == "lost_field" for evidence in lost)
-    conflicts = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODES + 1))
+    lost_fields = sum(evidence.rule == "lost_field" for evidence in lost)
+    conflicts = sum(len(records.trace(f"db{i}", "store.cell.hidden")) for i in range(1, NODE_COUNT + 1))
     metrics: dict[str, int | float] = {
-        "lost_fields": fields,
-        "lost_later_writes": len(lost) - fields,
+        "lost_fields": lost_fields,
+        "lost_later_writes": len(lost) - lost_fields,
         "conflicts_told": conflicts,
     }
     return Judgement(tuple(lost), coverage, metrics, finished=finished)
 
 
-def _is_of_round(line: Line, kind: str, round_: int) -> bool:
+def _is_in_round(line: Line, kind: str, round_: int) -> bool:
     return bool(line["type"] == kind and line["value"]["round"] == round_)
 
 
-def _lost_writes(changes: Mapping[str, list[Line]], disks: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
+def _lost_writes(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int, rule: str) -> Iterator[Evidence]:
     """Yield a round's acknowledged writes that are missing from the dump. Each field checked has one last writer."""
-    stored = _profiles(disks)
-    from_ns = read_from_ns(disks)
+    stored = _stored_profiles(dumps)
+    dump_ns = read_from_ns(dumps)
     for line in (
         line
-        for lines in changes.values()
+        for lines in updates.values()
         for line in lines
-        if _is_of_round(line, "ok", round_) and line["time"] < from_ns
+        if _is_in_round(line, "ok", round_) and line["time"] < dump_ns
     ):
         user = line["value"]["user"]
         field = line["value"]["field"]
         value = line["value"]["value"]
         current = stored.get(user, {}).get(field)
         if current != value:
-            where = (line.where, *(disk.where for disk in disks[:1]))
+            where = (line.where, *(dump.where for dump in dumps[:1]))
             yield Evidence(
                 rule,
                 where,
@@ -87,31 +92,34 @@ def _lost_writes(changes: Mapping[str, list[Line]], disks: list[Line], round_: i
             )
 
 
-def _acked_before_dump(changes: Mapping[str, list[Line]], disks: list[Line], round_: int) -> bool:
-    from_ns = read_from_ns(disks)
+def _acked_before_dump(updates: Mapping[str, list[Line]], dumps: list[Line], round_: int) -> bool:
+    """Return whether all of a round's acknowledgments arrived before the disks were read."""
+    dump_ns = read_from_ns(dumps)
     return all(
-        line["time"] < from_ns for lines in changes.values() for line in lines if _is_of_round(line, "ok", round_)
+        line["time"] < dump_ns for lines in updates.values() for line in lines if _is_in_round(line, "ok", round_)
     )
 
 
-def _profiles(disks: list[Line]) -> dict[str, dict[str, str]]:
+def _stored_profiles(dumps: list[Line]) -> dict[str, dict[str, str]]:
     """Return each user's fields, using the newest cell of each column on any replica."""
     newest: dict[tuple[str, str], tuple[int, str]] = {}
-    for disk in disks:
-        for user, column, stamp, value in disk["cells"]:
+    for dump in dumps:
+        for user, column, stamp, value in dump["cells"]:
             if (stamp, value or "") > newest.get((user, column), (0, "")):
                 newest[user, column] = stamp, value or ""
     profiles: dict[str, dict[str, str]] = {}
     for (user, column), (_, value) in newest.items():
-        fields = msgspec.json.decode(value or "{}", type=dict[str, str]) if column == WHOLE else {column: value}
+        fields = (
+            msgspec.json.decode(value or "{}", type=dict[str, str]) if column == PROFILE_COLUMN else {column: value}
+        )
         profiles.setdefault(user, {}).update(fields)
     return profiles
 
 
-def _count_concurrent_updates(changes: Mapping[str, list[Line]], within_ns: float) -> int:
+def _count_concurrent_updates(updates: Mapping[str, list[Line]], within_ns: float) -> int:
     """Count the profiles that both regions updated within `within_ns` of each other."""
     times = [
-        {line["value"]["user"]: line["time"] for line in changes[region] if _is_of_round(line, "invoke", 1)}
+        {line["value"]["user"]: line["time"] for line in updates[region] if _is_in_round(line, "invoke", 1)}
         for region in REGIONS
     ]
     return sum(abs(time_ns - times[1][user]) < within_ns for user, time_ns in times[0].items() if user in times[1])

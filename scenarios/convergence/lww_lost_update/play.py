@@ -1,4 +1,12 @@
-"""Workload (50 users) and metamorphic cases that vary the timestamp source and the unit of conflict resolution."""
+"""The workload and the metamorphic test cases of the lww-lost-update incident.
+
+In this incident, last-write-wins conflict resolution drops profile updates.
+
+Workload: 50 users.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the timestamp source
+and the unit of conflict resolution.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +22,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"user": f"user-{number:03d}"} for number in rng.sample(range(1_000), USERS)]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="per-field columns with skewed clocks",

@@ -1,5 +1,7 @@
 """User profiles (email address and phone number) in the last-write-wins store, as one object or as two columns.
 
+Part of the lww-lost-update incident, in which last-write-wins conflict resolution drops profile updates.
+
 With `row` granularity (broken), an update reads the profile, changes one field and writes the whole object back. With
 `column` granularity (fixed), it writes only that field.
 
@@ -19,12 +21,12 @@ from scenarios.kit.store import Store
 
 ROW = "row"
 COLUMN = "column"
-WHOLE = "profile"  # the column that holds the whole profile as JSON
+PROFILE_COLUMN = "profile"  # the column that holds the whole profile as JSON
 TIMEOUT_MS = 2_000.0
 
 
 class Register(msgspec.Struct, frozen=True, array_like=True):
-    """The latest conditional update of a cell, as stored in the Raft store."""
+    """The latest conditional update of a cell, as stored in the Raft store. `stamp` is its timestamp."""
 
     stamp: int
     value: str
@@ -42,13 +44,13 @@ class Profiles:
         """Return the field's value, or "" if it is not set."""
         return _field_value(await self._read(user, LOCAL_QUORUM), field, granularity)
 
-    async def change(self, user: str, field: str, value: str, granularity: str, *, conditional: bool) -> Reply:
+    async def update(self, user: str, field: str, value: str, granularity: str, *, conditional: bool) -> Reply:
         """Update a field, retrying until the store acknowledges the write."""
         if conditional:
             return await self._compare_and_set(user, field, value, granularity)
         cells = await self._read(user, LOCAL_QUORUM)
         column, text = _encode_update(cells, field, value, granularity)
-        return await self._put(user, column, Cell(self._store.stamp(), text, _timestamp_of(cells, column)))
+        return await self._write_cell(user, column, Cell(self._store.stamp(), text, _timestamp_of(cells, column)))
 
     async def _compare_and_set(self, user: str, field: str, value: str, granularity: str) -> Reply:
         """Update a field conditionally. If the register is ahead of the store, complete that write first and retry."""
@@ -60,20 +62,20 @@ class Profiles:
             entry = await self._kv.get(key)
             register = None if entry is None else msgspec.json.decode(entry.value, type=Register)
             if register is not None and register.stamp > _timestamp_of(cells, column):
-                await self._put(user, column, Cell(register.stamp, register.value))
+                await self._write_cell(user, column, Cell(register.stamp, register.value))
                 continue
             stamp = self._store.stamp(after=_timestamp_of(cells, column))
             unchanged = Compare(key, "mod", "=", 0 if entry is None else entry.mod_revision)
-            update = Put(key, msgspec.json.encode(Register(stamp, text)).decode())
-            if (await self._kv.txn((unchanged,), (update,))).succeeded:
-                return await self._put(user, column, Cell(stamp, text, _timestamp_of(cells, column)))
+            write_register = Put(key, msgspec.json.encode(Register(stamp, text)).decode())
+            if (await self._kv.txn((unchanged,), (write_register,))).succeeded:
+                return await self._write_cell(user, column, Cell(stamp, text, _timestamp_of(cells, column)))
 
     async def _read(self, user: str, level: str) -> dict[str, Cell]:
         while (reply := await self._store.read(self._node, user, level, TIMEOUT_MS)).outcome != "ok":
             await self._store.back_off()
         return reply.cells
 
-    async def _put(self, user: str, column: str, cell: Cell) -> Reply:
+    async def _write_cell(self, user: str, column: str, cell: Cell) -> Reply:
         """Write a cell until it is acknowledged. Every retry uses the same timestamp."""
         values = {column: cell.value}
         replaced_stamps = {column: cell.over}
@@ -90,7 +92,7 @@ def _encode_update(cells: dict[str, Cell], field: str, value: str, granularity: 
     """Return the column and value to write for a field update at the given granularity."""
     if granularity == COLUMN:
         return field, value
-    return WHOLE, msgspec.json.encode({**_row_fields(cells), field: value}).decode()
+    return PROFILE_COLUMN, msgspec.json.encode({**_row_fields(cells), field: value}).decode()
 
 
 def _field_value(cells: dict[str, Cell], field: str, granularity: str) -> str:
@@ -100,7 +102,9 @@ def _field_value(cells: dict[str, Cell], field: str, granularity: str) -> str:
 
 
 def _row_fields(cells: dict[str, Cell]) -> dict[str, str]:
-    return msgspec.json.decode(cells[WHOLE].value or "{}", type=dict[str, str]) if WHOLE in cells else {}
+    return (
+        msgspec.json.decode(cells[PROFILE_COLUMN].value or "{}", type=dict[str, str]) if PROFILE_COLUMN in cells else {}
+    )
 
 
 def _timestamp_of(cells: dict[str, Cell], column: str) -> int:

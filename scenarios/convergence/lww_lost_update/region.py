@@ -1,5 +1,8 @@
 """One region's application, which updates user profiles in two rounds.
 
+Runs as the processes `europe` and `america` in the lww-lost-update incident, in which last-write-wins conflict
+resolution drops profile updates.
+
 In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address:
 Europe a second after America, and after reading America's value. Europe reads the profiles back after each round.
 
@@ -30,7 +33,7 @@ from scenarios.kit.process import Process
 from scenarios.kit.store import Store
 
 BACKEND = "db"
-REGISTERS = "kv"  # the Raft backend, which holds the registers for conditional updates
+REGISTER_BACKEND = "kv"  # the Raft backend, which holds the registers for conditional updates
 EUROPE = "eu"
 _POLL_S = 0.05
 
@@ -38,7 +41,7 @@ _POLL_S = 0.05
 async def main(process: Process) -> None:
     clock = process.toggle("clock")
     store = Store(process, BACKEND, clock)
-    kv = await open_kv(process, REGISTERS) if process.toggle("cas") != "none" else None
+    kv = await open_kv(process, REGISTER_BACKEND) if process.toggle("cas") != "none" else None
     region = Region(process, Profiles(store, process.args["node"], kv))
     await process.go()
     clock_sync = None
@@ -51,6 +54,8 @@ async def main(process: Process) -> None:
 
 
 class Region:
+    """Runs one region's profile updates and records them in the history."""
+
     def __init__(self, process: Process, profiles: Profiles) -> None:
         self._process = process
         self._profiles = profiles
@@ -61,25 +66,26 @@ class Region:
         args = self._process.args
         start_s = asyncio.get_running_loop().time()
         async with asyncio.TaskGroup() as updates:
-            for round_, start in ((1, "first_ms"), (2, "later_ms")):
+            for round_, start_arg in ((1, "first_ms"), (2, "later_ms")):
                 for number, user in enumerate(args["users"]):
-                    await _sleep_until(start_s + (args[start] + number * args["every_ms"]) / 1_000)
+                    await _sleep_until(start_s + (args[start_arg] + number * args["every_ms"]) / 1_000)
                     updates.create_task(
-                        self._first_round(user["user"]) if round_ == 1 else self._second_round(user["user"])
+                        self._update_own_field(user["user"]) if round_ == 1 else self._update_email(user["user"])
                     )
                 if self._region == EUROPE:
                     await _sleep_until(start_s + args["first_look_ms" if round_ == 1 else "later_look_ms"] / 1_000)
                     for user in args["users"]:
                         updates.create_task(self._read_back(user["user"], round_))
 
-    async def _first_round(self, user: str) -> None:
-        await self._change(user, self._process.args["field"], f"{self._region}-1", 1)
+    async def _update_own_field(self, user: str) -> None:
+        await self._update_field(user, self._process.args["field"], f"{self._region}-1", 1)
 
-    async def _second_round(self, user: str) -> None:
+    async def _update_email(self, user: str) -> None:
+        """Run round 2 for one user. Europe first waits until it has read America's update."""
         if self._region == EUROPE:
             await asyncio.sleep(self._process.args["behind_ms"] / 1_000)
             await self._wait_for_email(user, "us-2")
-        await self._change(user, "email", f"{self._region}-2", 2)
+        await self._update_field(user, "email", f"{self._region}-2", 2)
 
     async def _wait_for_email(self, user: str, address: str) -> None:
         while True:
@@ -97,14 +103,14 @@ class Region:
         }
         history.ok(index, "see", {"user": user, "round": round_, **profile})
 
-    async def _change(self, user: str, field: str, value: str, round_: int) -> None:
+    async def _update_field(self, user: str, field: str, value: str, round_: int) -> None:
         """Update one field of a profile and record the write in the history."""
         process = self._process
         details = {"user": user, "field": field, "value": value, "round": round_}
         index = process.history.invoke("set", details)
         conditional = process.toggle("cas") == field
         sent_us = wall_us()
-        reply = await self._profiles.change(user, field, value, process.toggle("granularity"), conditional=conditional)
+        reply = await self._profiles.update(user, field, value, process.toggle("granularity"), conditional=conditional)
         # For display only: how far the timestamp lies outside the real time interval of the write.
         ahead_us = max(0, reply.stamp - wall_us()) + min(0, reply.stamp - sent_us)
         process.history.ok(index, "set", {**details, "acks": list(reply.nodes), "ahead_s": round(ahead_us / 1e6, 1)})

@@ -1,5 +1,8 @@
 """A minimal NTP-style time server and its client. The fixed variant uses them to correct clock skew.
 
+Runs as the process `timed` in the lww-lost-update incident, in which last-write-wins conflict resolution drops profile
+updates.
+
 The client assumes that the server read its clock halfway between the request and the response.
 """
 

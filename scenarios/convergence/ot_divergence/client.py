@@ -1,5 +1,7 @@
 """The client side of server-ordered operational transformation (OT), without I/O.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 | state | in flight | buffer | on local edit | on acknowledgment | on remote operation |
 |---|---|---|---|---|---|
 | synchronized | – | – | send it | | apply it |
@@ -18,37 +20,38 @@ from __future__ import annotations
 
 import msgspec
 
-from scenarios.convergence.ot_divergence.operation import NOTHING, Operation, apply, compose, transform
-from scenarios.convergence.ot_divergence.order import Entry, Submission
+from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, apply, compose, transform
+from scenarios.convergence.ot_divergence.operation_log import Entry, Submission
 
 
 class Policy(msgspec.Struct, frozen=True):
     """Client behavior, including the injected bugs.
 
     Attributes:
-        transforms: Transform remote operations against pending ones. If False, apply them unchanged.
-        breaks_ties: Order inserts at the same position as the server did. If False, put the local insert first.
-        echoes: Show local edits before the server acknowledges them.
+        transforms_remote_ops: Transform remote operations against pending ones. If False, apply them unchanged.
+        uses_server_tie_break: Order two inserts at the same position as the server did. If False, put the local insert
+            first.
+        has_local_echo: Show local edits before the server acknowledges them.
     """
 
-    transforms: bool = True
-    breaks_ties: bool = True
-    echoes: bool = True
+    transforms_remote_ops: bool = True
+    uses_server_tie_break: bool = True
+    has_local_echo: bool = True
 
 
 class Client:
-    """One editor's OT state. `number` is the sequence number of its last operation that the server has."""
+    """One editor's OT state. `sequence` numbers the editor's last operation that the server has accepted."""
 
-    def __init__(self, name: str, text: str, revision: int = 0, number: int = 0) -> None:
+    def __init__(self, name: str, text: str, revision: int = 0, sequence: int = 0) -> None:
         self.name = name
         self.text = text
         self.revision = revision
-        self._number = number
+        self._sequence = sequence
         self._in_flight: Submission | None = None
-        self._buffer: Operation = NOTHING
+        self._buffer: Operation = NO_OP
         self._base_revision: int | None = None  # base revision of the buffer when there is no local echo
         self._buffered_keystrokes = 0
-        self._leaves = False
+        self._is_leaving = False
 
     @property
     def is_sending(self) -> bool:
@@ -57,53 +60,53 @@ class Client:
     @property
     def pending(self) -> int:
         """The number of keystrokes that the server has not acknowledged."""
-        return self._buffered_keystrokes + (self._in_flight.keys if self._in_flight is not None else 0)
+        return self._buffered_keystrokes + (self._in_flight.keystroke_count if self._in_flight is not None else 0)
 
     @property
-    def leaves(self) -> bool:
+    def is_leaving(self) -> bool:
         """Whether the user has left and the server has not been notified yet."""
-        return self._leaves
+        return self._is_leaving
 
     @property
     def is_busy(self) -> bool:
         """Whether an operation is in flight or buffered."""
         return self._in_flight is not None or self._buffered_keystrokes > 0
 
-    def edit(self, operation: Operation, policy: Policy, keys: int = 1) -> None:
+    def edit(self, operation: Operation, policy: Policy, keystroke_count: int = 1) -> None:
         """Buffer a local edit. Without local echo nothing may be pending, since the user cannot see that text yet."""
-        assert policy.echoes or not self.is_busy
-        if policy.echoes:
+        assert policy.has_local_echo or not self.is_busy
+        if policy.has_local_echo:
             self.text = apply(self.text, operation)
-        self._base_revision = None if policy.echoes else self.revision
+        self._base_revision = None if policy.has_local_echo else self.revision
         self._buffer = compose(self._buffer, operation)
-        self._buffered_keystrokes += keys
+        self._buffered_keystrokes += keystroke_count
 
     def leave(self) -> None:
         """Record that the user has finished typing."""
-        self._leaves = True
+        self._is_leaving = True
 
     def submit(self) -> Submission | None:
         """Return the next submission, or None if there is nothing to send or one is already in flight."""
-        if self._in_flight is not None or not (self._buffered_keystrokes or self._leaves):
+        if self._in_flight is not None or not (self._buffered_keystrokes or self._is_leaving):
             return None
-        self._number += 1
+        self._sequence += 1
         revision = self.revision if self._base_revision is None else self._base_revision
         self._in_flight = Submission(
-            self.name, self._number, revision, self._buffer, self._buffered_keystrokes, self._leaves
+            self.name, self._sequence, revision, self._buffer, self._buffered_keystrokes, self._is_leaving
         )
-        self._buffer = NOTHING
+        self._buffer = NO_OP
         self._base_revision = None
         self._buffered_keystrokes = 0
-        self._leaves = False
+        self._is_leaving = False
         return self._in_flight
 
     def receive(self, entry: Entry, policy: Policy) -> Operation:
         """Apply the next entry of the server's log and return the operation that was applied to the text."""
         self.revision += 1
-        if self._in_flight is not None and (entry.by, entry.number) == (self.name, self._in_flight.number):
+        if self._in_flight is not None and (entry.author, entry.sequence) == (self.name, self._in_flight.sequence):
             self._in_flight = None
-            operation = NOTHING if policy.echoes else entry.operation
-        elif policy.transforms and policy.echoes:
+            operation = NO_OP if policy.has_local_echo else entry.operation
+        elif policy.transforms_remote_ops and policy.has_local_echo:
             operation = self._transform_against_pending(entry.operation, policy)
         else:
             operation = entry.operation
@@ -114,10 +117,10 @@ class Client:
         """Transform a remote operation and the pending ones against each other. The remote insert wins ties."""
         if self._in_flight is not None:
             in_flight = self._in_flight.operation
-            transformed = transform(in_flight, operation, first=not policy.breaks_ties)
-            operation = transform(operation, in_flight, first=policy.breaks_ties)
+            transformed = transform(in_flight, operation, first=not policy.uses_server_tie_break)
+            operation = transform(operation, in_flight, first=policy.uses_server_tie_break)
             self._in_flight = msgspec.structs.replace(self._in_flight, operation=transformed)
-        transformed = transform(self._buffer, operation, first=not policy.breaks_ties)
-        operation = transform(operation, self._buffer, first=policy.breaks_ties)
+        transformed = transform(self._buffer, operation, first=not policy.uses_server_tie_break)
+        operation = transform(operation, self._buffer, first=policy.uses_server_tie_break)
         self._buffer = transformed
         return operation

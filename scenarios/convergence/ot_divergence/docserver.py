@@ -1,5 +1,8 @@
 """The document server: it orders all editors' operations and stores the saved document.
 
+Runs as the process `docs` in the ot-divergence incident, in which the copies of a shared document diverge under
+concurrent edits.
+
 Broken (`save=last_wins`): any saved text overwrites the document. Fixed (`save=revision_checked`): a save is accepted
 only if it matches the server's text. With `topology=p2p`, the server has no current text to compare with.
 
@@ -15,8 +18,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.convergence.ot_divergence.keystrokes import draft, editors
-from scenarios.convergence.ot_divergence.order import OperationLog, Submission
+from scenarios.convergence.ot_divergence.keystrokes import active_editors, initial_text
+from scenarios.convergence.ot_divergence.operation_log import OperationLog, Submission
 from scenarios.kit.calls import CONFLICT, OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
@@ -32,13 +35,15 @@ async def main(process: Process) -> None:
 
 
 class DocServer:
+    """The document server's RPC handlers. In `args`, `by` is the name of an editor."""
+
     def __init__(self, process: Process, ledger: Ledger) -> None:
         self._process = process
         self._ledger = ledger
-        self._log = OperationLog(draft(process.args["workload"]))
-        self._published = 0  # entries that are in the ledger and may be sent to followers
+        self._log = OperationLog(initial_text(process.args["workload"]))
+        self._published_count = 0  # entries that are in the ledger and may be sent to followers
         self._finished_editors: set[str] = set()
-        self._saved: set[str] = set()
+        self._editors_that_saved: set[str] = set()
         self._changed = asyncio.Condition()
         self._trace_text()
 
@@ -48,7 +53,7 @@ class DocServer:
         return OK, {
             "text": log.text,
             "revision": log.revision,
-            "number": log.number_of(args["by"]),
+            "number": log.last_sequence_of(args["by"]),
             "left": sorted(self._finished_editors),
         }
 
@@ -62,43 +67,50 @@ class DocServer:
         text = self._log.text
         self._trace_text()
         await self._ledger.append(
-            "edit", revision=revision, written_for=submission.revision, **msgspec.structs.asdict(entry)
+            "edit",
+            revision=revision,
+            written_for=submission.revision,
+            by=entry.author,
+            number=entry.sequence,
+            operation=entry.operation,
+            keys=entry.keystroke_count,
+            last=entry.is_final,
         )
-        if entry.last and entry.by not in self._finished_editors:
-            self._finished_editors.add(entry.by)
-            if self._finished_editors >= {*editors(self._process.toggle("edits"))}:
+        if entry.is_final and entry.author not in self._finished_editors:
+            self._finished_editors.add(entry.author)
+            if self._finished_editors >= {*active_editors(self._process.toggle("edits"))}:
                 await self._ledger.append("settled", revision=revision, text=text)
         await self._publish(revision)
         return OK, {}
 
     async def _publish(self, revision: int) -> None:
         async with self._changed:
-            self._published = max(self._published, revision)
+            self._published_count = max(self._published_count, revision)
             self._changed.notify_all()
 
     async def follow(self, args: dict[str, Any]) -> Reply:
         """Return the entries after a revision, waiting until there is one."""
         after = args["after"]
         async with self._changed:
-            await self._changed.wait_for(lambda: self._published > after)
-        return OK, {"entries": msgspec.to_builtins(self._log.entries[after : self._published])}
+            await self._changed.wait_for(lambda: self._published_count > after)
+        return OK, {"entries": msgspec.to_builtins(self._log.entries[after : self._published_count])}
 
     async def save(self, args: dict[str, Any]) -> Reply:
         """Save an editor's text. Respond with a conflict if the `save` setting rejects it."""
-        by = args["by"]
+        editor = args["by"]
         text = args["text"]
         accepted = self._process.toggle("save") == "last_wins" or text == self._log.text
         saved_text = text if accepted else self._log.text
-        await self._ledger.append("saved" if accepted else "refused", by=by, text=saved_text)
+        await self._ledger.append("saved" if accepted else "refused", by=editor, text=saved_text)
         async with self._changed:
-            self._saved.add(by)
+            self._editors_that_saved.add(editor)
             self._changed.notify_all()
         return (OK if accepted else CONFLICT), {}
 
     async def until_saved(self, args: dict[str, Any]) -> Reply:
         """Wait until the given editor has attempted to save."""
         async with self._changed:
-            await self._changed.wait_for(lambda: args["by"] in self._saved)
+            await self._changed.wait_for(lambda: args["by"] in self._editors_that_saved)
         return OK, {}
 
     def _trace_text(self) -> None:

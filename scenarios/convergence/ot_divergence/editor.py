@@ -1,5 +1,8 @@
 """A user at an editor, who types at a steady pace and saves the local text once all editors have finished.
 
+Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
+diverge under concurrent edits.
+
 Broken: remote operations are applied at their original positions. Fixed (`client_buffer=on`): they are transformed
 against unacknowledged local edits first.
 
@@ -19,10 +22,10 @@ import asyncio
 from collections import deque
 from typing import Any
 
-from scenarios.convergence.ot_divergence.by_peers import PeerSession
-from scenarios.convergence.ot_divergence.by_server import ServerSession
-from scenarios.convergence.ot_divergence.keystrokes import Keystroke, build_plan, find_caret, is_applied, operation_of
-from scenarios.convergence.ot_divergence.operation import NOTHING, Operation, apply, compose, map_position
+from scenarios.convergence.ot_divergence.keystrokes import Keystroke, build_plan, find_caret, is_applied, to_operation
+from scenarios.convergence.ot_divergence.operation import NO_OP, Operation, apply, compose, map_position
+from scenarios.convergence.ot_divergence.peer_session import PeerSession
+from scenarios.convergence.ot_divergence.server_session import ServerSession
 from scenarios.convergence.ot_divergence.session import Session
 from scenarios.kit.calls import OK, Caller
 from scenarios.kit.process import Process
@@ -31,41 +34,44 @@ SERVER = "docs"
 
 
 async def main(process: Process) -> None:
-    docs = Caller(process.socket_of(SERVER))
-    session: Session = ServerSession(process, docs) if process.toggle("topology") == "server" else PeerSession(process)
+    server = Caller(process.socket_of(SERVER))
+    session: Session = (
+        ServerSession(process, server) if process.toggle("topology") == "server" else PeerSession(process)
+    )
     await session.open()
     typist = Typist(process, session)
-    session.changed = typist.on_remote_change
-    session.dropped = typist.requeue_unacked
+    session.on_change = typist.on_remote_change
+    session.on_edits_dropped = typist.requeue_unacked
     process.obey_keyboard = typist.type_text
     await process.go()
     await typist.type_all()
     process.obey_keyboard = lambda text: process.trace("text.too_late", text=text)
     session.leave()
     await session.settled.wait()
-    await _save(process, session.text, docs)
+    await _save(process, session.text, server)
 
 
-async def _save(process: Process, text: str, docs: Caller) -> None:
+async def _save(process: Process, text: str, server: Caller) -> None:
+    """Save the editor's text on the server, after the editor `saves_after` if there is one."""
     if process.args["saves_after"]:
-        await docs.call_until_answered("until_saved", by=process.args["saves_after"])
+        await server.call_until_answered("until_saved", by=process.args["saves_after"])
     index = process.history.invoke("save", {"text": text})
-    response = await docs.call_until_answered("save", by=process.name, text=text)
+    response = await server.call_until_answered("save", by=process.name, text=text)
     (process.history.ok if response.status == OK else process.history.fail)(index, "save", {"status": response.status})
 
 
-class _Word:
-    """A keystroke with its history `index`. `seen` is whether it was displayed without waiting for the server."""
+class _PendingKeystroke:
+    """A keystroke with its history `index`. `was_echoed` is whether it was shown without waiting for the server."""
 
     def __init__(self, index: int, keystroke: Keystroke, typed_s: float) -> None:
         self.index = index
         self.keystroke = keystroke
         self.typed_s = typed_s
-        self.seen = True
+        self.was_echoed = True
 
     @property
     def value(self) -> dict[str, Any]:
-        return {"do": self.keystroke.do, "word": self.keystroke.word}
+        return {"do": self.keystroke.action, "word": self.keystroke.word}
 
 
 class Typist:
@@ -75,12 +81,12 @@ class Typist:
         self._process = process
         self._session = session
         self._plan = build_plan(process.args["workload"], process.name, process.toggle("edits"))
-        self._queued: deque[_Word] = deque()
-        self._unacked: deque[_Word] = deque()
+        self._queued: deque[_PendingKeystroke] = deque()
+        self._unacked: deque[_PendingKeystroke] = deque()
         self._inserted: list[str] = []
         self._caret: int | None = None  # None: locate it in the text before the next edit
-        self._all_written = asyncio.Event()
-        self._all_written.set()
+        self._all_applied = asyncio.Event()
+        self._all_applied.set()
         self._clock = asyncio.get_running_loop().time
 
     async def type_all(self) -> None:
@@ -95,7 +101,7 @@ class Typist:
             await asyncio.sleep(due_s - self._clock())
             due_s += args["every_ms"] / 1_000
             self.type(keystroke)
-        await self._all_written.wait()
+        await self._all_applied.wait()
 
     def type_text(self, text: str) -> None:
         """Type words that the person running the incident entered at the keyboard."""
@@ -103,16 +109,17 @@ class Typist:
             self.type(Keystroke("insert", word))
 
     def type(self, keystroke: Keystroke) -> None:
-        index = self._process.history.invoke("type", {"do": keystroke.do, "word": keystroke.word})
-        self._queued.append(_Word(index, keystroke, self._clock()))
-        self._all_written.clear()
+        """Record a keystroke in the history and queue it."""
+        index = self._process.history.invoke("type", {"do": keystroke.action, "word": keystroke.word})
+        self._queued.append(_PendingKeystroke(index, keystroke, self._clock()))
+        self._all_applied.clear()
         self._advance()
 
     def requeue_unacked(self) -> None:
         """Requeue unacknowledged keystrokes, to be typed again after the document is reloaded."""
         self._queued.extendleft(reversed(self._unacked))
         self._unacked.clear()
-        self._all_written.clear()
+        self._all_applied.clear()
         self._caret = None
 
     def on_remote_change(self, operation: Operation) -> None:
@@ -130,37 +137,38 @@ class Typist:
         self._process.trace("text.shown", text=session.text, revision=session.revision, pending=session.pending)
 
     def _record_acks(self) -> None:
+        """Complete the history entries of the keystrokes that are no longer pending."""
         while len(self._unacked) > self._session.pending:
             word = self._unacked.popleft()
-            unseen_ms = 0 if word.seen else round((self._clock() - word.typed_s) * 1_000)
+            unseen_ms = 0 if word.was_echoed else round((self._clock() - word.typed_s) * 1_000)
             self._process.history.ok(word.index, "type", {**word.value, "unseen_ms": unseen_ms})
 
     def _apply_queued(self) -> None:
         """Apply all queued keystrokes as one operation."""
         before = self._session.text
-        combined = NOTHING
+        combined = NO_OP
         words = []
         text = before
         caret = self._caret
         for word in self._queued:
             caret = find_caret(text, self._plan, self._inserted) if caret is None else caret
-            operation = operation_of(word.keystroke, text, caret)
+            operation = to_operation(word.keystroke, text, caret)
             if operation is None:
                 self._process.history.fail(word.index, "type", word.value)
                 continue
             text = apply(text, operation)
             combined = compose(combined, operation)
             caret = map_position(caret, operation)
-            if word.keystroke.do == "insert":
+            if word.keystroke.action == "insert":
                 caret += len(word.keystroke.word) + 1
                 self._inserted.append(word.keystroke.word)
             words.append(word)
         self._queued.clear()
-        self._all_written.set()
+        self._all_applied.set()
         if words:
             self._session.edit(combined, len(words))
-        is_seen = self._session.text != before
+        was_echoed = self._session.text != before
         for word in words:
-            word.seen = is_seen
+            word.was_echoed = was_echoed
         self._unacked.extend(words)
-        self._caret = caret if is_seen else None
+        self._caret = caret if was_echoed else None

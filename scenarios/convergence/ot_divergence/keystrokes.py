@@ -1,5 +1,7 @@
 """Each editor's typing plan, and the conversion of keystrokes into operations. No I/O.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 Invariants:
 - A keystroke inserts or deletes a whole word with its trailing space, so a split word always indicates a conflict.
 - Words are inserted at the caret, which moves with the surrounding text.
@@ -16,27 +18,27 @@ from scenarios.convergence.ot_divergence.operation import Operation, normalize
 Workload = Iterable[Mapping[str, str]]
 
 
-def editors(edits: str) -> tuple[str, ...]:
+def active_editors(edits: str) -> tuple[str, ...]:
     """Return the editors that take part for a value of the `edits` setting."""
     return ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
 
 
 class Keystroke(msgspec.Struct, frozen=True):
-    """One word-level edit. `do` is "insert" (at the caret) or "delete" (wherever the word is)."""
+    """One word-level edit. `action` is "insert" (at the caret) or "delete" (wherever the word is)."""
 
-    do: str
+    action: str
     word: str
 
 
 class Plan(msgspec.Struct, frozen=True):
-    """An editor's keystrokes and starting position: after the word `behind`, or else at the start or end."""
+    """An editor's keystrokes and starting position: after the word `after_word`, or else at the start or end."""
 
     keystrokes: tuple[Keystroke, ...]
-    behind: str = ""
+    after_word: str = ""
     at_end: bool = False
 
 
-def draft(workload: Workload) -> str:
+def initial_text(workload: Workload) -> str:
     """Return the initial text of the document."""
     return "".join(f"{item['word']} " for item in workload if item["by"] == "draft")
 
@@ -49,27 +51,27 @@ def build_plan(workload: Workload, author: str, edits: str) -> Plan:
     keystrokes = tuple(Keystroke(item["do"], item["word"]) for item in workload if item["by"] == author)
     if edits == "both_ends":
         return Plan(keystrokes, at_end=author == "bob")
-    written = tuple(keystroke for keystroke in keystrokes if keystroke.do == "insert")
+    inserted = tuple(keystroke for keystroke in keystrokes if keystroke.action == "insert")
     if edits == "one_place":
-        return Plan(written)
+        return Plan(inserted)
     first = next((item["word"] for item in workload if item["by"] == "draft"), "")
     if author == "bob":
         return Plan((Keystroke("delete", first),))
-    return Plan(written[:1], behind=first if author == "alice" else "")
+    return Plan(inserted[:1], after_word=first if author == "alice" else "")
 
 
-def find_caret(text: str, plan: Plan, written: Sequence[str]) -> int:
+def find_caret(text: str, plan: Plan, inserted: Sequence[str]) -> int:
     """Return the position after the last written word that is still in the text, or else the starting position."""
-    for word in (*reversed(written), plan.behind):
+    for word in (*reversed(inserted), plan.after_word):
         offset = _find(text, word) if word else None
         if offset is not None:
             return offset + len(word) + 1
     return len(text) if plan.at_end else 0
 
 
-def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | None:
+def to_operation(keystroke: Keystroke, text: str, caret: int) -> Operation | None:
     """Convert a keystroke into an operation. Return None if the word to delete is not in the text."""
-    if keystroke.do == "insert":
+    if keystroke.action == "insert":
         return normalize((caret, f"{keystroke.word} "))
     offset = _find(text, keystroke.word)
     return None if offset is None else normalize((offset, -len(keystroke.word) - 1))
@@ -77,7 +79,7 @@ def operation_of(keystroke: Keystroke, text: str, caret: int) -> Operation | Non
 
 def is_applied(keystroke: Keystroke, text: str) -> bool:
     """Return whether the text already reflects the keystroke."""
-    return (_find(text, keystroke.word) is None) == (keystroke.do == "delete")
+    return (_find(text, keystroke.word) is None) == (keystroke.action == "delete")
 
 
 def _find(text: str, word: str) -> int | None:

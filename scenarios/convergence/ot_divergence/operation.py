@@ -1,5 +1,7 @@
 """Text operations for operational transformation: apply, compose and transform. No I/O.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 An operation is a sequence of parts that traverse the text from the start: `3` keeps three characters, `"ab"` inserts,
 and `-2` deletes two. The text after the last part is kept. `(3, "ab", -2)` turns "one two" into "oneabwo".
 
@@ -19,7 +21,7 @@ from collections.abc import Iterable
 
 Part = int | str
 Operation = tuple[Part, ...]
-NOTHING: Operation = ()
+NO_OP: Operation = ()
 
 
 def normalize(parts: Iterable[Part]) -> Operation:
@@ -41,43 +43,44 @@ def normalize(parts: Iterable[Part]) -> Operation:
 
 
 def _insert(result: list[Part], text: str) -> None:
-    deletes = bool(result) and isinstance(result[-1], int) and result[-1] < 0
-    at = len(result) - deletes
-    before = result[at - 1] if at else 0
+    """Append an insert to normalized parts, placing it before a trailing delete and merging it with an insert."""
+    ends_with_delete = bool(result) and isinstance(result[-1], int) and result[-1] < 0
+    offset = len(result) - ends_with_delete
+    before = result[offset - 1] if offset else 0
     if isinstance(before, str):
-        result[at - 1] = before + text
+        result[offset - 1] = before + text
     else:
-        result.insert(at, text)
+        result.insert(offset, text)
 
 
 def apply(text: str, operation: Operation) -> str:
     """Return the text that results from applying an operation."""
-    at = 0
+    offset = 0
     result = []
     for part in operation:
         if isinstance(part, str):
             result.append(part)
             continue
         if part > 0:
-            result.append(text[at : at + part])
-        at += abs(part)
-    return "".join(result) + text[at:]
+            result.append(text[offset : offset + part])
+        offset += abs(part)
+    return "".join(result) + text[offset:]
 
 
 def map_position(position: int, operation: Operation) -> int:
     """Map a position through an operation. Text inserted exactly at the position ends up after it."""
-    at = 0  # position in the resulting text
+    offset = 0  # position in the resulting text
     remaining = position
     for part in operation:
         if isinstance(part, str):
             if not remaining:
                 break
-            at += len(part)
+            offset += len(part)
         else:
             length = min(abs(part), remaining)
             remaining -= length
-            at += length if part > 0 else 0
-    return at + remaining
+            offset += length if part > 0 else 0
+    return offset + remaining
 
 
 def transform(operation: Operation, over: Operation, *, first: bool) -> Operation:
@@ -86,38 +89,38 @@ def transform(operation: Operation, over: Operation, *, first: bool) -> Operatio
     `first` puts this operation's insert first when both insert at the same position. TP1 requires it to be true for
     exactly one of the two.
     """
-    mine = _PartCursor(operation)
-    theirs = _PartCursor(over)
+    own = _PartCursor(operation)
+    other = _PartCursor(over)
     result: list[Part] = []
-    while mine.left:
-        if isinstance(theirs.head, str) and not (first and isinstance(mine.head, str)):
-            result.append(theirs.size)
-            theirs.take()
-        elif isinstance(mine.head, str):
-            result.append(mine.take())
+    while own.has_more:
+        if isinstance(other.head, str) and not (first and isinstance(own.head, str)):
+            result.append(other.size)
+            other.take()
+        elif isinstance(own.head, str):
+            result.append(own.take())
         else:
-            length = min(mine.size, theirs.size)
-            part = mine.take(length)
-            their_part = theirs.take(length)
-            if isinstance(their_part, int) and their_part > 0:  # otherwise `over` already deleted these characters
+            length = min(own.size, other.size)
+            part = own.take(length)
+            other_part = other.take(length)
+            if isinstance(other_part, int) and other_part > 0:  # otherwise `over` already deleted these characters
                 result.append(part)
     return normalize(result)
 
 
 def compose(operation: Operation, then: Operation) -> Operation:
     """Return one operation that is equivalent to `operation` followed by `then`."""
-    early = _PartCursor(operation)
-    late = _PartCursor(then)
+    earlier = _PartCursor(operation)
+    later = _PartCursor(then)
     result: list[Part] = []
-    while early.left or late.left:
-        if isinstance(early.head, int) and early.head < 0:
-            result.append(early.take())
-        elif isinstance(late.head, str):
-            result.append(late.take())
+    while earlier.has_more or later.has_more:
+        if isinstance(earlier.head, int) and earlier.head < 0:
+            result.append(earlier.take())
+        elif isinstance(later.head, str):
+            result.append(later.take())
         else:
-            length = min(early.size, late.size)
-            first_part = early.take(length)
-            second_part = late.take(length)
+            length = min(earlier.size, later.size)
+            first_part = earlier.take(length)
+            second_part = later.take(length)
             if isinstance(first_part, int):
                 result.append(second_part)
             elif isinstance(second_part, int) and second_part > 0:  # otherwise the insert and the delete cancel out
@@ -134,7 +137,7 @@ class _PartCursor:
         self.head: Part = operation[0] if operation else sys.maxsize
 
     @property
-    def left(self) -> bool:
+    def has_more(self) -> bool:
         """Whether any parts remain."""
         return self._next < len(self._parts)
 
@@ -157,6 +160,6 @@ class _PartCursor:
             rest = head - taken
         if not rest:
             self._next += 1
-            rest = self._parts[self._next] if self.left else sys.maxsize
+            rest = self._parts[self._next] if self.has_more else sys.maxsize
         self.head = rest
         return taken

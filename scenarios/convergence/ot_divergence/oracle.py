@@ -1,10 +1,16 @@
 """Oracle: compare the editors' final texts with each other, and the saved text with the typed words.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
+The oracle reads the editors' histories (keystrokes and saves) and the ledger of the document server, `server_ledger`.
+Editors trace each remote operation as "text.heard", where `keys` is the number of keystrokes in it and `pending` the
+number of unacknowledged local ones.
+
 Violations: the texts differ after all operations were delivered, or the saved text lacks a word that was never deleted,
 or contains a deleted or duplicated word.
 
-Coverage: latency was injected before the first edit, every editor typed its workload, and remote edits arrived while
-local edits were pending.
+Coverage (required for a conclusive run): latency was injected before the first edit, every editor typed its workload,
+and remote edits arrived while local edits were pending.
 """
 
 from __future__ import annotations
@@ -22,43 +28,45 @@ CONTEXT_CHARS = 12  # characters of context on each side of the first difference
 def judge(records: Records, params: Params) -> Judgement:
     """Check that all copies of the document converged and that the saved text has the right words."""
     edits = params.toggles["edits"]
-    by_server = params.toggles["topology"] == "server"
+    uses_server = params.toggles["topology"] == "server"
     editors = ("alice", "bob", "carol") if edits == "one_word" else ("alice", "bob")
     workload = records.truth()["workload"]
-    docs = records.ledger("docs")
+    server_ledger = records.ledger("docs")
     histories = {name: records.history(name) for name in editors}
     typed = {name: [line for line in lines if line["f"] == "type"] for name, lines in histories.items()}
     received = {name: records.trace(name, "text.heard") for name in editors}
     typed_ns = [line["time"] for lines in typed.values() for line in lines]
-    slow = [line["mono_ns"] for line in records.faults() if (line["do"], line["phase"]) == ("slow", "landed")]
-    concurrent = sum(line["keys"] for lines in received.values() for line in lines if line["pending"])
+    latency_injected_ns = [
+        line["mono_ns"] for line in records.faults() if (line["do"], line["phase"]) == ("slow", "landed")
+    ]
+    concurrent_words = sum(line["keys"] for lines in received.values() for line in lines if line["pending"])
     coverage = {
         "latency was injected before the first edit": bool(typed_ns)
-        and min(slow, default=min(typed_ns)) < min(typed_ns),
+        and min(latency_injected_ns, default=min(typed_ns)) < min(typed_ns),
         "every editor typed its whole workload": bool(typed_ns)
         and _typed_keystrokes(typed) >= _expected_keystrokes(workload, editors, edits),
-        "the server logged each operation and save once": _once_each(docs),
+        "the server logged each operation and save once": _has_no_duplicates(server_ledger),
     }
     if edits == "one_word":
         coverage["alice, bob and carol edited concurrently"] = _typed_before_receiving(typed, received)
-        if not by_server:
+        if not uses_server:
             authors = [line["by"] for line in received["alice"] if line["keys"]]
             coverage["alice received bob's edit before carol's"] = authors == ["bob", "carol"]
     else:
         coverage[f"at least {CONCURRENT_WORDS_MIN} remote words arrived while local edits were pending"] = (
-            concurrent >= CONCURRENT_WORDS_MIN
+            concurrent_words >= CONCURRENT_WORDS_MIN
         )
-    final = {
+    final_texts = {
         name: line
         for name, lines in histories.items()
         for line in lines
         if (line["f"], line["type"]) == ("save", "invoke")
     }
-    if settled := [line for line in docs if line["kind"] == "settled"]:
-        final[SERVER] = settled[0]
-    saves = [line for line in docs if line["kind"] in ("saved", "refused")]
+    if settled := [line for line in server_ledger if line["kind"] == "settled"]:
+        final_texts[SERVER] = settled[0]
+    saves = [line for line in server_ledger if line["kind"] in ("saved", "refused")]
     finished = {
-        "every editor saved its copy and exited": records.all_done() and len(final) == len(editors) + by_server,
+        "every editor saved its copy and exited": records.all_done() and len(final_texts) == len(editors) + uses_server,
         "every edit was acknowledged, unless its editor was killed": all(
             _all_completed(lines) or records.deaths(name, killed=True) for name, lines in typed.items()
         ),
@@ -66,13 +74,13 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     violations: tuple[Evidence, ...] = ()
     if all(finished.values()):
-        violations = (*_diverged_texts(final), *_wrong_words(workload, typed, saves[-1]))
-    unseen = [line["value"]["unseen_ms"] for lines in typed.values() for line in lines if line["type"] == "ok"]
+        violations = (*_diverged_texts(final_texts), *_wrong_words(workload, typed, saves[-1]))
+    echo_delays_ms = [line["value"]["unseen_ms"] for lines in typed.values() for line in lines if line["type"] == "ok"]
     metrics: dict[str, int | float] = {
-        "texts": len({_text(line) for line in final.values()}),
-        "wrong_words": sum(found.rule != "diverged" for found in violations),
-        "words_at_once": concurrent,
-        "typing_latency_ms": max(unseen, default=0),
+        "texts": len({_text(line) for line in final_texts.values()}),
+        "wrong_words": sum(violation.rule != "diverged" for violation in violations),
+        "words_at_once": concurrent_words,
+        "typing_latency_ms": max(echo_delays_ms, default=0),
     }
     return Judgement(violations, coverage, metrics, finished=finished)
 
@@ -100,9 +108,9 @@ def _typed_keystrokes(typed: Mapping[str, list[Line]]) -> set[tuple[str, str, st
     }
 
 
-def _once_each(docs: list[Line]) -> bool:
+def _has_no_duplicates(server_ledger: list[Line]) -> bool:
     """Return whether the server's ledger has at least one record and no duplicates."""
-    counts = Counter((line["kind"], line.get("by"), line.get("number")) for line in docs)
+    counts = Counter((line["kind"], line.get("by"), line.get("number")) for line in server_ledger)
     return set(counts.values()) == {1}
 
 
@@ -112,36 +120,38 @@ def _all_completed(typed: list[Line]) -> bool:
 
 
 def _typed_before_receiving(typed: Mapping[str, list[Line]], received: Mapping[str, list[Line]]) -> bool:
+    """Return whether every editor made its first edit before it received a remote one."""
     return all(
         typed[name] and received[name] and typed[name][0]["time"] < received[name][0]["mono_ns"] for name in typed
     )
 
 
 def _text(line: Line) -> str:
-    found = line["value"]["text"] if "value" in line.data else line["text"]
-    return str(found)
+    """Return the document text in an editor's history record or in a server's ledger record."""
+    text = line["value"]["text"] if "value" in line.data else line["text"]
+    return str(text)
 
 
-def _diverged_texts(final: Mapping[str, Line]) -> Iterator[Evidence]:
+def _diverged_texts(final_texts: Mapping[str, Line]) -> Iterator[Evidence]:
     """Yield one violation for each distinct text after the first."""
-    holder_by_text: dict[str, str] = {}
-    for name, line in reversed([*final.items()]):  # the server's text comes first and is the reference
+    owner_by_text: dict[str, str] = {}
+    for name, line in reversed([*final_texts.items()]):  # the server's text comes first and is the reference
         text = _text(line)
-        if text not in holder_by_text and holder_by_text:
-            other, other_name = next(iter(holder_by_text.items()))
-            at = next(
-                (i for i, (ours, theirs) in enumerate(zip(text, other, strict=False)) if ours != theirs),
+        if text not in owner_by_text and owner_by_text:
+            other, other_name = next(iter(owner_by_text.items()))
+            offset = next(
+                (i for i, (char, other_char) in enumerate(zip(text, other, strict=False)) if char != other_char),
                 min(len(text), len(other)),
             )
-            around = slice(max(0, at - CONTEXT_CHARS), at + CONTEXT_CHARS)
-            where = (line.where, final[other_name].where)
+            excerpt = slice(max(0, offset - CONTEXT_CHARS), offset + CONTEXT_CHARS)
+            where = (line.where, final_texts[other_name].where)
             yield Evidence(
                 "diverged",
                 where,
-                f"at character {at}, {name} has {text[around]!r} but {other_name} has {other[around]!r}",
+                f"at character {offset}, {name} has {text[excerpt]!r} but {other_name} has {other[excerpt]!r}",
                 subjects=(name,),
             )
-        holder_by_text.setdefault(text, name)
+        owner_by_text.setdefault(text, name)
 
 
 def _wrong_words(workload: list[dict[str, str]], typed: Mapping[str, list[Line]], saved: Line) -> Iterator[Evidence]:
@@ -150,21 +160,21 @@ def _wrong_words(workload: list[dict[str, str]], typed: Mapping[str, list[Line]]
     The expected count is at most 1 unless the word was also typed at the keyboard.
     """
     actual = Counter(saved["text"].split())
-    written = Counter(item["word"] for item in workload if item["by"] == "draft")
+    inserted = Counter(item["word"] for item in workload if item["by"] == "draft")
     deleted = Counter[str]()
     where: dict[str, str] = {}
     for lines in typed.values():
         for line in (line for line in lines if line["type"] == "ok"):
             word = line["value"]["word"]
             where[word] = line.where
-            (written if line["value"]["do"] == "insert" else deleted)[word] += 1
-    for word, count in written.items():
+            (inserted if line["value"]["do"] == "insert" else deleted)[word] += 1
+    for word, count in inserted.items():
         expected = count - deleted[word]
-        at = (saved.where, *([where[word]] if word in where else []))
+        locations = (saved.where, *([where[word]] if word in where else []))
         if actual[word] < expected:
             yield Evidence(
                 "lost_word",
-                at,
+                locations,
                 f"{word!r} was never deleted but is missing from the copy saved by {saved['by']}",
                 subjects=(saved["by"],),
             )
@@ -172,12 +182,12 @@ def _wrong_words(workload: list[dict[str, str]], typed: Mapping[str, list[Line]]
             rule = "undeleted_word" if deleted[word] else "word_twice"
             yield Evidence(
                 rule,
-                at,
-                f"{word!r} appears {_times(actual[word])} in the copy saved by {saved['by']}, "
-                f"expected {_times(expected)}",
+                locations,
+                f"{word!r} appears {_format_times(actual[word])} in the copy saved by {saved['by']}, "
+                f"expected {_format_times(expected)}",
                 subjects=(saved["by"],),
             )
 
 
-def _times(count: int) -> str:
+def _format_times(count: int) -> str:
     return "once" if count == 1 else f"{count} times"

@@ -1,5 +1,7 @@
 """Peer-to-peer operational transformation, without I/O. Local operations are applied immediately.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 Invariants:
 - Each operation carries a version vector and is applied only after everything that its author had seen.
 - Before it is applied, it is transformed over all concurrent operations, along a path of reachable document states.
@@ -22,29 +24,29 @@ VersionVector = tuple[int, ...]  # version vector: the number of operations appl
 
 
 class Request(msgspec.Struct, frozen=True, array_like=True):
-    """An untransformed operation from editor `site`, with the version vector `seen` of the text it was written for."""
+    """An untransformed operation from editor number `site`, written for the text that had the vector `version`."""
 
     site: int
-    seen: VersionVector
+    version: VersionVector
     operation: Operation
-    keys: int = 1
-    last: bool = False
+    keystroke_count: int = 1
+    is_final: bool = False
 
 
 class Peer:
-    """The replica of editor `site`, one of `count` editors."""
+    """The replica of editor `site`, one of `editor_count` editors."""
 
-    def __init__(self, site: int, count: int, text: str) -> None:
+    def __init__(self, site: int, editor_count: int, text: str) -> None:
         self.text = text
-        self.seen: VersionVector = (0,) * count
+        self.version: VersionVector = (0,) * editor_count
         self._site = site
-        self._requests: list[list[Request]] = [[] for _ in range(count)]
+        self._requests: list[list[Request]] = [[] for _ in range(editor_count)]
         self._buffered: list[Request] = []
         self._transform_cache: dict[tuple[int, int, VersionVector], Operation] = {}
 
-    def edit(self, operation: Operation, keys: int = 1, *, last: bool = False) -> Request:
+    def edit(self, operation: Operation, keystroke_count: int = 1, *, is_final: bool = False) -> Request:
         """Apply a local operation and return the request to send to all other editors."""
-        request = Request(self._site, self.seen, operation, keys, last)
+        request = Request(self._site, self.version, operation, keystroke_count, is_final)
         self._apply(request)
         return request
 
@@ -59,31 +61,32 @@ class Peer:
 
     def _is_ready(self, request: Request) -> bool:
         """Return whether every operation that causally precedes the request has been applied."""
-        is_next_from_author = request.seen[request.site] == self.seen[request.site]
+        is_next_from_author = request.version[request.site] == self.version[request.site]
         return is_next_from_author and all(
-            required <= applied for required, applied in zip(request.seen, self.seen, strict=True)
+            required <= applied for required, applied in zip(request.version, self.version, strict=True)
         )
 
     def _apply(self, request: Request) -> Operation:
         self._requests[request.site].append(request)
-        operation = self._transformed_to(request, self.seen)
+        operation = self._transformed_to(request, self.version)
         self.text = apply(self.text, operation)
-        self.seen = _with_seen_changed(self.seen, request.site, 1)
+        self.version = _adjust_version(self.version, request.site, 1)
         return operation
 
-    def _transformed_to(self, request: Request, seen: VersionVector) -> Operation:
-        """Return the request's operation transformed to the document state `seen`."""
-        if request.seen == seen:
+    def _transformed_to(self, request: Request, version: VersionVector) -> Operation:
+        """Return the request's operation transformed to the document state `version`."""
+        if request.version == version:
             return request.operation
-        key = (request.site, request.seen[request.site], seen)
+        key = (request.site, request.version[request.site], version)
         if key not in self._transform_cache:
-            self._transform_cache[key] = self._transform_last_step(request, seen)
+            self._transform_cache[key] = self._transform_last_step(request, version)
         return self._transform_cache[key]
 
-    def _transform_last_step(self, request: Request, seen: VersionVector) -> Operation:
-        for site, count in enumerate(seen):
-            before = _with_seen_changed(seen, site, -1)
-            if count > request.seen[site] and self._is_reachable(before):
+    def _transform_last_step(self, request: Request, version: VersionVector) -> Operation:
+        """Transform the request to a state that is one operation before `version`, and then over that operation."""
+        for site, count in enumerate(version):
+            before = _adjust_version(version, site, -1)
+            if count > request.version[site] and self._is_reachable(before):
                 other = self._requests[site][count - 1]
                 return transform(
                     self._transformed_to(request, before),
@@ -92,13 +95,15 @@ class Peer:
                 )
         raise AssertionError("no transformation path to the requested document state")
 
-    def _is_reachable(self, seen: VersionVector) -> bool:
+    def _is_reachable(self, version: VersionVector) -> bool:
         """Return whether a version vector is causally closed, so that an editor could have been in that state."""
-        newest = (self._requests[site][count - 1] for site, count in enumerate(seen) if count)
+        newest = (self._requests[site][count - 1] for site, count in enumerate(version) if count)
         return all(
-            required <= applied for request in newest for required, applied in zip(request.seen, seen, strict=True)
+            required <= applied
+            for request in newest
+            for required, applied in zip(request.version, version, strict=True)
         )
 
 
-def _with_seen_changed(seen: VersionVector, site: int, by: int) -> VersionVector:
-    return (*seen[:site], seen[site] + by, *seen[site + 1 :])
+def _adjust_version(version: VersionVector, site: int, delta: int) -> VersionVector:
+    return (*version[:site], version[site] + delta, *version[site + 1 :])

@@ -1,4 +1,12 @@
-"""Workload (a 38-word draft and 100 word edits) and metamorphic cases that vary the transformation and topology."""
+"""The workload and the metamorphic test cases of the ot-divergence incident.
+
+In this incident, the copies of a shared document diverge under concurrent edits.
+
+Workload: a 38-word draft and 100 word edits.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the transformation
+and topology.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +45,7 @@ def workload(_rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="edits displayed only after acknowledgment",

@@ -1,4 +1,7 @@
-"""The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`."""
+"""The interface between an editor and its collaborators, implemented by `ServerSession` and `PeerSession`.
+
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +16,13 @@ class Session(Protocol):
     """An editor's connection to the shared document.
 
     Attributes:
-        changed: Called with the operation that a remote edit or an acknowledgment applied to the text.
-        dropped: Called when the pending edits are discarded and will never be sent.
+        on_change: Called with the operation that a remote edit or an acknowledgment applied to the text.
+        on_edits_dropped: Called when the pending edits are discarded and will never be sent.
         settled: Set once all editors have left and all their operations have arrived.
     """
 
-    changed: Callable[[Operation], None]
-    dropped: Callable[[], None]
+    on_change: Callable[[Operation], None]
+    on_edits_dropped: Callable[[], None]
     settled: asyncio.Event
 
     @property
@@ -40,8 +43,8 @@ class Session(Protocol):
     async def open(self) -> None:
         """Connect to the shared document and start receiving remote edits."""
 
-    def edit(self, operation: Operation, keys: int) -> None:
-        """Submit a local edit that combines `keys` keystrokes."""
+    def edit(self, operation: Operation, keystroke_count: int) -> None:
+        """Submit a local edit that combines `keystroke_count` keystrokes."""
 
     def leave(self) -> None:
         """Announce that the user has finished typing."""

@@ -1,5 +1,9 @@
 """State-based CRDT counters, without I/O: a PN-counter (broken variant) and a bounded counter (fixed variant).
 
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
+A right is the permission to decrement a bounded counter by one, that is, to sell one unit.
+
 Invariants:
 - Each entry is written by one replica and only grows. Merging takes the maximum of each entry, so it tolerates
   reordering and duplicates.
@@ -32,15 +36,15 @@ class PnCounter(msgspec.Struct, frozen=True):
         return sum(self.added.values()) - sum(self.taken.values())
 
     def add(self, replica: str, count: int) -> Self:
-        return msgspec.structs.replace(self, added=_with_added_count(self.added, replica, count))
+        return msgspec.structs.replace(self, added=_add_count(self.added, replica, count))
 
     def take(self, replica: str, count: int = 1) -> Self:
         """Decrement unconditionally: a replica cannot know about concurrent decrements elsewhere."""
-        return msgspec.structs.replace(self, taken=_with_added_count(self.taken, replica, count))
+        return msgspec.structs.replace(self, taken=_add_count(self.taken, replica, count))
 
     def merge(self, other: Self) -> Self:
         return msgspec.structs.replace(
-            self, added=_maximum_by_replica(self.added, other.added), taken=_maximum_by_replica(self.taken, other.taken)
+            self, added=_merge_counts(self.added, other.added), taken=_merge_counts(self.taken, other.taken)
         )
 
 
@@ -73,7 +77,7 @@ class BoundedCounter(msgspec.Struct, frozen=True):
         """Decrement the counter. Return None if the replica has too few rights."""
         if self.rights_of(replica) < count:
             return None
-        return msgspec.structs.replace(self, taken=_with_added_count(self.taken, replica, count))
+        return msgspec.structs.replace(self, taken=_add_count(self.taken, replica, count))
 
     def transfer(self, giver: str, receiver: str, count: int) -> Self | None:
         """Transfer rights, usable once the receiver merges this state. Return None if the giver has too few."""
@@ -82,21 +86,19 @@ class BoundedCounter(msgspec.Struct, frozen=True):
 
     def merge(self, other: Self) -> Self:
         givers = {**self.rights, **other.rights}
-        rights = {
-            giver: _maximum_by_replica(self.rights.get(giver, {}), other.rights.get(giver, {})) for giver in givers
-        }
-        return msgspec.structs.replace(self, rights=rights, taken=_maximum_by_replica(self.taken, other.taken))
+        rights = {giver: _merge_counts(self.rights.get(giver, {}), other.rights.get(giver, {})) for giver in givers}
+        return msgspec.structs.replace(self, rights=rights, taken=_merge_counts(self.taken, other.taken))
 
     def _give(self, giver: str, receiver: str, count: int) -> Self:
         return msgspec.structs.replace(
-            self, rights={**self.rights, giver: _with_added_count(self.rights.get(giver, {}), receiver, count)}
+            self, rights={**self.rights, giver: _add_count(self.rights.get(giver, {}), receiver, count)}
         )
 
 
-def _with_added_count(counts: Counts, replica: str, by: int) -> Counts:
-    assert by >= 0
-    return {**counts, replica: counts.get(replica, 0) + by}
+def _add_count(counts: Counts, replica: str, amount: int) -> Counts:
+    assert amount >= 0
+    return {**counts, replica: counts.get(replica, 0) + amount}
 
 
-def _maximum_by_replica(ours: Counts, theirs: Counts) -> Counts:
-    return {replica: max(ours.get(replica, 0), theirs.get(replica, 0)) for replica in {**ours, **theirs}}
+def _merge_counts(local: Counts, remote: Counts) -> Counts:
+    return {replica: max(local.get(replica, 0), remote.get(replica, 0)) for replica in {**local, **remote}}

@@ -1,8 +1,11 @@
 """The customers of both shops, and a monitor that polls the stock shown on each shop's product page.
 
+Runs as the process `customers` in the pn-counter-oversell incident, in which two shops sell the same stock during a
+partition.
+
 Each customer orders one unit from the regional shop. A customer whose order was rejected or had an unknown outcome
-retries once. Retries are not timed: they wait until the shops have synced all earlier sales. The behavior is the same
-in both variants.
+retries once. Retries do not follow a schedule: they start once the shops have synced all earlier sales. The customers
+behave the same in both variants.
 
 Process args:
     orders: The workload, with `order` and `shop`.
@@ -39,20 +42,22 @@ async def main(process: Process) -> None:
 
 
 class Customers:
+    """Places the orders, reads the product pages, and records both in the history."""
+
     def __init__(self, process: Process) -> None:
         self._args = process.args
         self._history = process.history
         self._shops = {shop: Caller(process.socket_of(shop)) for shop in SHOPS}
-        self._unsuccessful: list[Order] = []
+        self._orders_to_retry: list[Order] = []
 
     async def place_orders(self) -> None:
         """Place each shop's orders evenly over `lasts_ms`, without waiting for earlier responses."""
         clock = asyncio.get_running_loop().time
         start_s = clock() + self._args["from_ms"] / 1_000
-        async with asyncio.TaskGroup() as buying:
+        async with asyncio.TaskGroup() as orders_in_flight:
             for due_s, order in self._schedule():
                 await asyncio.sleep(start_s + due_s - clock())
-                buying.create_task(self._buy(order, "first"))
+                orders_in_flight.create_task(self._buy(order, "first"))
 
     def _schedule(self) -> Iterable[tuple[float, Order]]:
         """Return (seconds from the start, order) pairs in chronological order."""
@@ -65,7 +70,7 @@ class Customers:
 
     async def retry_orders(self) -> None:
         """Retry the unsuccessful orders one at a time."""
-        for order in tuple(self._unsuccessful):
+        for order in tuple(self._orders_to_retry):
             await self._buy(order, "again")
 
     async def _buy(self, order: Order, attempt: str) -> None:
@@ -75,7 +80,7 @@ class Customers:
         if response.status == OK:
             self._history.ok(index, "buy", value)
             return
-        self._unsuccessful.append(order)
+        self._orders_to_retry.append(order)
         if response.status == SOLD_OUT or response.body["certain"]:
             self._history.fail(index, "buy", {**value, "status": response.status})
         else:

@@ -1,9 +1,15 @@
-"""Oracle: compare the responses that customers received with the warehouse's stock.
+"""Oracle: compare the responses that the two shops gave to customers with the warehouse's stock.
+
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
+In the customers' history, "buy" is an order and "look" is a read of a shop's product page. The warehouse's ledger marks
+each confirmed order as "packed", or as "missing" if no unit was left.
 
 Violations: a confirmed order cannot be shipped, a product page shows negative stock, a page shows the wrong stock after
 the shops have synced, or an order is finally rejected while units remain.
 
-Coverage: both shops showed full stock at first, and every first attempt was made during the partition.
+Coverage (required for a conclusive run): both shops showed full stock at first, and every first attempt was made during
+the partition.
 """
 
 from __future__ import annotations
@@ -14,7 +20,7 @@ from collections.abc import Iterator
 from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
 
 SHOPS = ("europe", "america")
-UNITS = 20
+INITIAL_STOCK = 20
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -23,32 +29,32 @@ def judge(records: Records, params: Params) -> Judgement:
     history = records.history("customers")
     warehouse_ledger = records.ledger("warehouse")
     placed = [line for line in history if (line["type"], line["f"]) == ("invoke", "buy")]
-    pages = {
+    page_reads = {
         shop: [line for line in history if _is_page_read(line) and line["value"]["shop"] == shop] for shop in SHOPS
     }
     last_responses = _last_responses(history)
     confirmed = {order: line for order, line in last_responses.items() if line["type"] == "ok"}
-    first = {line["value"]["order"]: line for line in reversed(placed)}
+    first_attempts = {line["value"]["order"]: line for line in reversed(placed)}
     coverage = {
         "all orders were placed during the partition": len(expected) > 0
-        and _during_partition(records, list(first.values()))
-        and {order: line["value"]["shop"] for order, line in first.items()} == expected,
+        and _all_during_partition(records, list(first_attempts.values()))
+        and {order: line["value"]["shop"] for order, line in first_attempts.items()} == expected,
         "both shops showed full stock before the first order": all(
-            _stock_before_customers(pages[shop], placed) == UNITS for shop in SHOPS
+            _stock_before_first_order(page_reads[shop], placed) == INITIAL_STOCK for shop in SHOPS
         ),
     }
-    arrived = Counter(line["order"] for line in warehouse_ledger)
+    warehouse_counts = Counter(line["order"] for line in warehouse_ledger)
     finished = {
         "every order got a response, and the shops synced afterwards": records.all_done()
         and last_responses.keys() == expected.keys(),
-        "the warehouse received each confirmed order once": arrived == dict.fromkeys(confirmed, 1),
+        "the warehouse received each confirmed order once": warehouse_counts == dict.fromkeys(confirmed, 1),
     }
-    missing = [line for line in warehouse_ledger if line["kind"] == "missing"]
-    units_left = UNITS - sum(line["kind"] == "packed" for line in warehouse_ledger)
-    violations = (*map(_oversold, missing), *_below_zero(pages))
+    unshippable = [line for line in warehouse_ledger if line["kind"] == "missing"]
+    units_left = INITIAL_STOCK - sum(line["kind"] == "packed" for line in warehouse_ledger)
+    violations = (*map(_oversold_evidence, unshippable), *_negative_stock(page_reads))
     if all(finished.values()):
         violations += (
-            *_miscounted(pages, UNITS - len(confirmed)),
+            *_wrong_final_stock(page_reads, INITIAL_STOCK - len(confirmed)),
             *_rejected_with_stock_left(last_responses, units_left),
         )
     metrics: dict[str, int | float] = {
@@ -58,9 +64,9 @@ def judge(records: Records, params: Params) -> Judgement:
     }
     for shop in SHOPS:
         metrics[f"{shop}_confirmed"] = sum(expected.get(order) == shop for order in confirmed)
-        metrics[f"{shop}_shows"] = pages[shop][-1]["value"]["stock"] if pages[shop] else 0
+        metrics[f"{shop}_shows"] = page_reads[shop][-1]["value"]["stock"] if page_reads[shop] else 0
     fix_checks: dict[str, bool] = {}
-    if params.toggles["inventory"] != "pn" and len(expected) > UNITS:
+    if params.toggles["inventory"] != "pn" and len(expected) > INITIAL_STOCK:
         fix_checks["at least one order was rejected"] = len(confirmed) < len(last_responses)
     return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
@@ -93,19 +99,20 @@ def _last_responses(history: list[Line]) -> dict[str, Line]:
     return responses
 
 
-def _during_partition(records: Records, placed: list[Line]) -> bool:
+def _all_during_partition(records: Records, placed: list[Line]) -> bool:
+    """Return whether all orders were placed between the start and the end of the spec's partition fault."""
     phases = {line["phase"]: line["mono_ns"] for line in records.faults() if line["do"] == "cut" and line["on"] != HAND}
     times = [line["time"] for line in placed]
     return bool(times) and phases.get("landed", max(times)) < min(times) and max(times) < phases.get("ended", 0)
 
 
-def _stock_before_customers(pages: list[Line], placed: list[Line]) -> int | None:
+def _stock_before_first_order(page_reads: list[Line], placed: list[Line]) -> int | None:
     """Return the stock that a page last showed before the first order."""
-    shown = [line["value"]["stock"] for line in pages if placed and line["time"] < placed[0]["time"]]
+    shown = [line["value"]["stock"] for line in page_reads if placed and line["time"] < placed[0]["time"]]
     return shown[-1] if shown else None
 
 
-def _oversold(line: Line) -> Evidence:
+def _oversold_evidence(line: Line) -> Evidence:
     return Evidence(
         "oversold",
         (line.where,),
@@ -114,16 +121,18 @@ def _oversold(line: Line) -> Evidence:
     )
 
 
-def _below_zero(pages: dict[str, list[Line]]) -> Iterator[Evidence]:
-    for shop, lines in pages.items():
+def _negative_stock(page_reads: dict[str, list[Line]]) -> Iterator[Evidence]:
+    """Yield a violation for the first page read of each shop that shows a negative stock."""
+    for shop, lines in page_reads.items():
         for line in [line for line in lines if line["value"]["stock"] < 0][:1]:
             yield Evidence(
                 "below_zero", (line.where,), f"{shop} shows a stock of {line['value']['stock']}", subjects=(shop,)
             )
 
 
-def _miscounted(pages: dict[str, list[Line]], units_left: int) -> Iterator[Evidence]:
-    for shop, lines in pages.items():
+def _wrong_final_stock(page_reads: dict[str, list[Line]], units_left: int) -> Iterator[Evidence]:
+    """Yield a violation for each shop whose last page read does not show `units_left`."""
+    for shop, lines in page_reads.items():
         if (shown := lines[-1]["value"]["stock"]) != units_left:
             yield Evidence(
                 "miscounted",
@@ -134,6 +143,7 @@ def _miscounted(pages: dict[str, list[Line]], units_left: int) -> Iterator[Evide
 
 
 def _rejected_with_stock_left(last_responses: dict[str, Line], units_left: int) -> Iterator[Evidence]:
+    """Yield a violation for each finally rejected order that a remaining unit could have filled."""
     for line in [line for line in last_responses.values() if line["type"] != "ok"][: max(0, units_left)]:
         yield Evidence(
             "sent_away",

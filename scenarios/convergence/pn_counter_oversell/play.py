@@ -1,4 +1,12 @@
-"""Workload (orders for 20 units at two shops) and metamorphic cases that vary the counter and its quotas."""
+"""The workload and the metamorphic test cases of the pn-counter-oversell incident.
+
+In this incident, two shops sell the same stock during a partition.
+
+Workload: orders for 20 units at two shops.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the counter and its
+quotas.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +27,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="single count with a quorum",

@@ -1,5 +1,7 @@
 """Stock as a CRDT counter: each shop sells from its own replica and syncs with the other shop afterwards.
 
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
 `PnCounterReplica` is the broken variant, and `BoundedCounterReplica` the fixed one.
 
 Invariants:
@@ -18,8 +20,8 @@ from typing import Any, Generic, TypeVar
 
 import msgspec
 
-from scenarios.convergence.pn_counter_oversell.book import ShopDatabase
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
+from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
 from scenarios.kit.calls import OK, Caller, Handler, OutcomeUnknown, Unreached
 from scenarios.kit.process import Process
 
@@ -27,28 +29,30 @@ C = TypeVar("C", PnCounter, BoundedCounter)
 
 
 class Replica(Generic[C]):
-    """One shop's replica of the counter. `initial` is the initial state, and `exchanges` counts completed syncs."""
+    """One shop's replica of the counter. `initial` is the initial state, and `sync_count` counts completed syncs."""
 
     def __init__(self, process: Process, database: ShopDatabase, initial: C) -> None:
         self.name = process.name
-        self.exchanges = 0
+        self.sync_count = 0
         self._process = process
         self._database = database
         self._peer = Caller(process.socket_of(process.args["peer"]))
-        self._saved = database.state()
-        self.counter: C = initial if self._saved is None else msgspec.json.decode(self._saved, type=type(initial))
+        self._saved_state = database.state()
+        self.counter: C = (
+            initial if self._saved_state is None else msgspec.json.decode(self._saved_state, type=type(initial))
+        )
 
     @property
     def methods(self) -> dict[str, Handler]:
         """The RPC handlers for the peer shop."""
         return {"merge": self.merge}
 
-    async def keep_exchanging(self) -> None:
+    async def sync_forever(self) -> None:
         """Sync with the peer every `exchange_ms`, ignoring failed attempts."""
         while True:
             try:
-                await self._exchange()
-                self.exchanges += 1
+                await self._sync()
+                self.sync_count += 1
             except (OutcomeUnknown, Unreached):
                 pass
             await asyncio.sleep(self._process.args["exchange_ms"] / 1_000)
@@ -58,7 +62,7 @@ class Replica(Generic[C]):
         self._merge_state(args["state"])
         return OK, self._state()
 
-    async def _exchange(self) -> None:
+    async def _sync(self) -> None:
         self._merge_state((await self._call_peer("merge", **self._state())).body["state"])
 
     async def _call_peer(self, method: str, **args: Any) -> Any:
@@ -74,16 +78,16 @@ class Replica(Generic[C]):
     def _update_and_save(self, counter: C) -> None:
         self.counter = counter
         state = msgspec.json.encode(counter)
-        if state != self._saved:
+        if state != self._saved_state:
             self._database.save_state(state)
-            self._saved = state
+            self._saved_state = state
 
     def _sell(self, order: str, decremented: C) -> None:
-        """Adopt the decremented counter `decremented`, and persist it with the order if `saves=each_sale`."""
+        """Adopt the `decremented` counter, and persist it with the order if `saves=each_sale`."""
         self.counter = decremented
         if self._process.toggle("saves") == "each_sale":
-            self._saved = msgspec.json.encode(decremented)
-            self._database.confirm(order, self._saved)
+            self._saved_state = msgspec.json.encode(decremented)
+            self._database.confirm(order, self._saved_state)
 
 
 class PnCounterReplica(Replica[PnCounter]):
@@ -97,21 +101,21 @@ class PnCounterReplica(Replica[PnCounter]):
         self._sell(order, self.counter.take(self.name))
         return True
 
-    async def look(self) -> dict[str, Any]:
-        return {"stock": self.counter.value, "may_sell": max(0, self.counter.value), "exchanges": self.exchanges}
+    async def read_stock(self) -> dict[str, Any]:
+        return {"stock": self.counter.value, "may_sell": max(0, self.counter.value), "exchanges": self.sync_count}
 
     @property
     def methods(self) -> dict[str, Handler]:
-        return {**super().methods, "add_up": self.add_up}
+        return {**super().methods, "add_up": self.add_sales}
 
-    async def add_up(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def add_sales(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Apply the peer's unacknowledged sales as an increment. This is not idempotent."""
         self._update_and_save(self.counter.take(args["shop"], args["sold"]))
         return OK, {}
 
-    async def _exchange(self) -> None:
+    async def _sync(self) -> None:
         if self._process.toggle("tells") == "state":
-            await super()._exchange()
+            await super()._sync()
             return
         sold = self.counter.taken.get(self.name, 0) - self._acked_sales
         await self._call_peer("add_up", shop=self.name, sold=sold)
@@ -123,36 +127,40 @@ class BoundedCounterReplica(Replica[BoundedCounter]):
 
     async def sell(self, order: str) -> bool:
         if self.counter.rights_of(self.name) == 0 and self._process.toggle("rights_transfer") == "on":
-            await self._borrow()
+            await self._request_rights()
         decremented = self.counter.take(self.name)
         if decremented is not None:
             self._sell(order, decremented)
         return decremented is not None
 
-    async def look(self) -> dict[str, Any]:
-        return {"stock": self.counter.value, "may_sell": self.counter.rights_of(self.name), "exchanges": self.exchanges}
+    async def read_stock(self) -> dict[str, Any]:
+        return {
+            "stock": self.counter.value,
+            "may_sell": self.counter.rights_of(self.name),
+            "exchanges": self.sync_count,
+        }
 
     @property
     def methods(self) -> dict[str, Handler]:
-        return {**super().methods, "lend": self.lend}
+        return {**super().methods, "lend": self.grant_rights}
 
-    async def _borrow(self) -> None:
+    async def _request_rights(self) -> None:
         """Request more rights from the peer."""
         try:
             self._merge_state((await self._call_peer("lend", to=self.name)).body["state"])
         except (OutcomeUnknown, Unreached):  # if the transfer did happen, the next sync delivers it
             if self._process.toggle("reclaim") == "when_silent":
-                self._take_over(self._process.args["peer"])
+                self._take_over_rights(self._process.args["peer"])
 
-    def _take_over(self, peer: str) -> None:
+    def _take_over_rights(self, peer: str) -> None:
         """Take over the peer's last known rights. This is unsafe: the peer may be running and spending them."""
-        taken = self.counter.transfer(peer, self.name, self.counter.rights_of(peer))
-        assert taken is not None
-        self._update_and_save(taken)
+        updated = self.counter.transfer(peer, self.name, self.counter.rights_of(peer))
+        assert updated is not None
+        self._update_and_save(updated)
 
-    async def lend(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def grant_rights(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Transfer half of the local rights, rounded up, to the peer. The transfer is persisted before the response."""
-        lent = self.counter.transfer(self.name, args["to"], (self.counter.rights_of(self.name) + 1) // 2)
-        assert lent is not None
-        self._update_and_save(lent)
+        updated = self.counter.transfer(self.name, args["to"], (self.counter.rights_of(self.name) + 1) // 2)
+        assert updated is not None
+        self._update_and_save(updated)
         return OK, self._state()

@@ -1,5 +1,8 @@
 """One region's shop: it confirms orders against its view of the stock and forwards them to the warehouse.
 
+Runs as the processes `europe` and `america` in the pn-counter-oversell incident, in which two shops sell the same stock
+during a partition.
+
 Broken: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed: it is a bounded
 counter, and each shop sells only its own quota.
 
@@ -19,10 +22,10 @@ from typing import Any, Protocol
 
 from cluster.backends.etcd.interface import Refused
 from cluster.core.errors import OutcomeUnknown
-from scenarios.convergence.pn_counter_oversell.book import ShopDatabase
-from scenarios.convergence.pn_counter_oversell.central import RaftInventory
 from scenarios.convergence.pn_counter_oversell.counters import BoundedCounter, PnCounter
+from scenarios.convergence.pn_counter_oversell.raft_inventory import RaftInventory
 from scenarios.convergence.pn_counter_oversell.replicated import BoundedCounterReplica, C, PnCounterReplica
+from scenarios.convergence.pn_counter_oversell.shop_database import ShopDatabase
 from scenarios.kit.calls import OK, Caller, Handler, serve
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
@@ -30,64 +33,64 @@ from scenarios.kit.process import Process
 SOLD_OUT = 410
 UNAVAILABLE = 503  # the central store is unreachable
 SHOPS = ("europe", "america")
-RAFT = "kv"
-REDIS = "redis"
+RAFT_BACKEND = "kv"
+REDIS_BACKEND = "redis"
 WAREHOUSE = "warehouse"
 
 
-class Stock(Protocol):
+class Inventory(Protocol):
     """A shop's inventory. Methods raise `Refused` on definite failure, and `OutcomeUnknown` otherwise."""
 
     async def sell(self, order: str) -> bool:
         """Sell one unit for an order. Return False if none is available."""
 
-    async def look(self) -> dict[str, Any]:
-        """Return the stock, the units that this shop may sell, and the number of completed syncs."""
+    async def read_stock(self) -> dict[str, Any]:
+        """Return the `stock`, the units that this shop `may_sell`, and the number of completed syncs (`exchanges`)."""
 
 
-class CentralStock(Stock, Protocol):
+class CentralInventory(Inventory, Protocol):
     """An inventory with a single count that all shops share."""
 
-    async def stock_up(self, units: int) -> None:
+    async def initialize(self, units: int) -> None:
         """Initialize the stock, unless another shop already has."""
 
 
 async def main(process: Process) -> None:
     database = ShopDatabase(process.work / f"{process.name}.sqlite")
-    stock, methods = await _open_inventory(process, database)
-    shop = Shop(process, stock, database)
-    await serve(process.socket_of(process.name), {**methods, "buy": shop.buy, "look": shop.look}, process.tasks)
+    inventory, methods = await _open_inventory(process, database)
+    shop = Shop(process, inventory, database)
+    await serve(process.socket_of(process.name), {**methods, "buy": shop.buy, "look": shop.read_stock}, process.tasks)
     process.tasks.create_task(shop.forward_orders(Caller(process.socket_of(WAREHOUSE))))
     await process.for_ever()
 
 
-async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Stock, dict[str, Handler]]:
+async def _open_inventory(process: Process, database: ShopDatabase) -> tuple[Inventory, dict[str, Handler]]:
     """Open the inventory that the `inventory` setting selects. Return it with its RPC handlers for the peer."""
     args = process.args
     units = dict(zip(SHOPS, map(int, args["split"].split("+")), strict=True))
     if (central := await _open_central(process)) is not None:
-        await central.stock_up(sum(units.values()))
+        await central.initialize(sum(units.values()))
         return central, {}
     replica = (
         PnCounterReplica(process, database, _with_initial_stock(PnCounter(), units))
         if process.toggle("inventory") == "pn"
         else BoundedCounterReplica(process, database, _with_initial_stock(BoundedCounter(), units))
     )
-    process.tasks.create_task(replica.keep_exchanging())
+    process.tasks.create_task(replica.sync_forever())
     return replica, replica.methods
 
 
-async def _open_central(process: Process) -> CentralStock | None:
+async def _open_central(process: Process) -> CentralInventory | None:
     """Connect to the central inventory. Return None if each shop has its own replica."""
     timeout_ms = process.args["patience_ms"]
     if process.toggle("inventory") == "cp":
-        return RaftInventory(await open_kv(process, RAFT, timeout_ms=timeout_ms), process.key_prefix)
+        return RaftInventory(await open_kv(process, RAFT_BACKEND, timeout_ms=timeout_ms), process.key_prefix)
     if process.toggle("inventory") == "redis":
         # Imported lazily: the Redis client takes longer to load than the rest of the shop.
         from cluster.backends.redis.client import RedisClient
-        from scenarios.convergence.pn_counter_oversell.central_redis import RedisInventory
+        from scenarios.convergence.pn_counter_oversell.redis_inventory import RedisInventory
 
-        redis = RedisClient(process.backends[REDIS][0])
+        redis = RedisClient(process.backends[REDIS_BACKEND][0])
         await redis.ping()
         return RedisInventory(redis, process.key_prefix, timeout_ms)
     return None
@@ -103,18 +106,18 @@ def _with_initial_stock(counter: C, units: dict[str, int]) -> C:
 class Shop:
     """The shop's RPC handlers for customers."""
 
-    def __init__(self, process: Process, stock: Stock, database: ShopDatabase) -> None:
+    def __init__(self, process: Process, inventory: Inventory, database: ShopDatabase) -> None:
         self._process = process
-        self._stock = stock
+        self._inventory = inventory
         self._database = database
-        self._confirmed = asyncio.Event()
-        self._confirmed.set()  # orders from before a restart may still be unsent
+        self._order_confirmed = asyncio.Event()
+        self._order_confirmed.set()  # orders from before a restart may still be unsent
 
     async def buy(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Confirm an order if a unit is available. In a 503 response, `certain` means that nothing was sold."""
         order = args["order"]
         try:
-            sold = self._database.has(order) or await self._stock.sell(order)
+            sold = self._database.has_order(order) or await self._inventory.sell(order)
         except Refused:
             return UNAVAILABLE, {"certain": True}
         except OutcomeUnknown:
@@ -122,22 +125,22 @@ class Shop:
         if not sold:
             return SOLD_OUT, {}
         self._database.confirm(order)
-        self._confirmed.set()
+        self._order_confirmed.set()
         await self._process.failpoint("shop.before_answer", order=order)
         return OK, {}
 
-    async def look(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+    async def read_stock(self, _args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Return the stock that the product page shows."""
         try:
-            return OK, await self._stock.look()
+            return OK, await self._inventory.read_stock()
         except Refused:
             return UNAVAILABLE, {}
 
     async def forward_orders(self, warehouse: Caller) -> None:
         """Forward each confirmed order to the warehouse, retrying until it is acknowledged."""
         while True:
-            await self._confirmed.wait()
-            self._confirmed.clear()
-            for order in self._database.unsent():
+            await self._order_confirmed.wait()
+            self._order_confirmed.clear()
+            for order in self._database.unsent_orders():
                 await warehouse.call_until_answered("pack", order=order, shop=self._process.name)
                 self._database.mark_sent(order)

@@ -1,5 +1,8 @@
 """The warehouse: it assigns each physical unit to at most one order. It is the same in both variants.
 
+Runs as the process `warehouse` in the pn-counter-oversell incident, in which two shops sell the same stock during a
+partition.
+
 The ledger records each order as "packed" with its unit, or as "missing" if the stock has run out.
 
 Process args: `units` (the initial stock).
@@ -21,8 +24,10 @@ async def main(process: Process) -> None:
 
 
 class Warehouse:
+    """The warehouse's RPC handler and its remaining units."""
+
     def __init__(self, units: int, ledger: Ledger) -> None:
-        self._shelf = [f"unit-{number:02}" for number in range(1, units + 1)]
+        self._available_units = [f"unit-{number:02}" for number in range(1, units + 1)]
         self._orders: set[str] = set()
         self._ledger = ledger
 
@@ -32,8 +37,8 @@ class Warehouse:
         shop = args["shop"]
         if order not in self._orders:
             self._orders.add(order)
-            if self._shelf:
-                await self._ledger.append("packed", order=order, shop=shop, unit=self._shelf.pop(0))
+            if self._available_units:
+                await self._ledger.append("packed", order=order, shop=shop, unit=self._available_units.pop(0))
             else:
                 await self._ledger.append("missing", order=order, shop=shop)
         return OK, {}

@@ -1,5 +1,8 @@
 """A client of the Raft key-value store that issues sequential writes and occasional reads at a steady pace.
 
+Runs as the processes `w1` to `w3` in the election-storm incident, in which a short election timeout causes endless Raft
+elections on a slow network.
+
 The client is the same in both variants; they differ in the cluster's election timeout, heartbeat interval and
 CheckQuorum.
 
@@ -41,19 +44,19 @@ class Writer:
     def __init__(self, process: Process, kv: Kv) -> None:
         self._process = process
         self._kv = kv
-        self._every_s = process.args["every_ms"] / 1_000
+        self._interval_s = process.args["every_ms"] / 1_000
         self._operations = [
             operation for operation in process.args["operations"] if operation["writer"] == process.name
         ]
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()
-        due = loop.time()
+        due_s = loop.time()
         for operation in self._operations:
-            await asyncio.sleep(max(0.0, due - loop.time()))
+            await asyncio.sleep(max(0.0, due_s - loop.time()))
             await (self._put if operation["f"] == "put" else self._get)(operation)
             # Do not catch up after a slow request: the resulting burst would change the workload.
-            due = max(due + self._every_s, loop.time())
+            due_s = max(due_s + self._interval_s, loop.time())
 
     async def _put(self, operation: dict[str, Any]) -> None:
         history = self._process.history

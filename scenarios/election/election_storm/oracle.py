@@ -1,9 +1,14 @@
-"""Oracle: check the writers' histories for write availability and linearizability.
+"""Oracle: check the histories of the Raft store's writers for write availability and linearizability.
 
-Violations: each half second of the network flap without an acknowledged write, if such gaps total more than 1.5 s, and
-any operation that is not linearizable.
+Part of the election-storm incident, in which a short election timeout causes endless Raft elections on a slow network.
 
-Coverage: the flap lasted its full duration, there was a leader before it, and every writer kept sending requests.
+The network flap is the 10 s period in which the incident adds latency to all links between the Raft nodes.
+
+Violations: each half second of the flap without an acknowledged write, if such gaps total more than 1.5 s, and any
+operation that is not linearizable.
+
+Coverage (required for a conclusive run): the flap lasted its full duration, there was a leader before it, and every
+writer kept sending requests.
 """
 
 from __future__ import annotations
@@ -22,47 +27,48 @@ from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, 
 WRITERS = ("w1", "w2", "w3")
 NODES = ("kv1", "kv2", "kv3", "kv4", "kv5")
 FLAP_MS = 10_000
-WINDOW_MS = 500  # the shortest period without an acknowledged write that counts as a gap
-BUDGET_MS = 1_500  # tolerated total length of the gaps
-REQUESTS_MIN = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
-DELAYED_MIN = 500  # messages that must be sent during the flap
+MIN_GAP_MS = 500  # the shortest period without an acknowledged write that counts as a gap
+MAX_UNAVAILABLE_MS = 1_500  # tolerated total length of the gaps
+MIN_REQUESTS = 15  # requests per writer during the flap; with a 500 ms timeout, a writer sends at least 20
+MIN_DELAYED_MESSAGES = 500  # messages that must be sent during the flap
 
 
 class Flap(msgspec.Struct, frozen=True):
     """The interval in which all nodes had slow links, and the locations of the fault records that delimit it."""
 
-    begin_ns: int
+    start_ns: int
     end_ns: int
     where: tuple[str, ...]
 
     def contains(self, at_ns: int) -> bool:
-        return self.begin_ns <= at_ns < self.end_ns
+        return self.start_ns <= at_ns < self.end_ns
 
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that writes stayed available during the network flap and that the history is linearizable."""
     history = sorted((line for writer in WRITERS for line in records.history(writer)), key=lambda line: line["time"])
     flap = _find_flap(records, params.scale)
-    result = judge_operations(_operations(history))
+    result = judge_operations(_to_checker_operations(history))
     coverage = {
         "the network flap lasted 10 s": flap is not None
-        and flap.end_ns - flap.begin_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
+        and flap.end_ns - flap.start_ns >= FLAP_MS * params.scale * 1e6 * 0.99,
         "a leader acknowledged writes before the flap": flap is not None and _had_leader_before(records, history, flap),
         "every writer kept sending requests": flap is not None
-        and all(_requests_during_flap(records, writer, flap) >= REQUESTS_MIN for writer in WRITERS),
-        "at least 500 messages were delayed": flap is not None and _messages_during_flap(records, flap) >= DELAYED_MIN,
+        and all(_requests_during_flap(records, writer, flap) >= MIN_REQUESTS for writer in WRITERS),
+        "at least 500 messages were delayed": flap is not None
+        and _messages_during_flap(records, flap) >= MIN_DELAYED_MESSAGES,
         "the linearizability check was conclusive": not result.undecided,
     }
-    violations = [_not_linearizable(finding, history) for finding in result.findings]
+    violations = [_linearizability_evidence(finding, history) for finding in result.findings]
     if result.verdict != LINEARIZABLE and not violations:
         coverage["the linearizability check was conclusive"] = False
     if flap is None:
         return Judgement(tuple(violations), coverage, {})
-    gaps = list(_gaps(history, flap, WINDOW_MS * params.scale * 1e6))
-    unavailable_ns = sum(until.data["time"] - since.data["time"] for since, until in gaps)
-    if unavailable_ns > BUDGET_MS * params.scale * 1e6:
+    gaps = list(_find_gaps(history, flap, MIN_GAP_MS * params.scale * 1e6))
+    unavailable_ns = sum(gap_end.data["time"] - gap_start.data["time"] for gap_start, gap_end in gaps)
+    if unavailable_ns > MAX_UNAVAILABLE_MS * params.scale * 1e6:
         violations += [
-            evidence for gap in gaps for evidence in _gap_evidence(*gap, flap, WINDOW_MS * params.scale * 1e6)
+            evidence for gap in gaps for evidence in _gap_evidence(*gap, flap, MIN_GAP_MS * params.scale * 1e6)
         ]
     return Judgement(
         tuple(violations), coverage, {"no_write_s": round(unavailable_ns / 1e9, 2), **_metrics(records, history, flap)}
@@ -72,39 +78,43 @@ def judge(records: Records, params: Params) -> Judgement:
 def _find_flap(records: Records, scale: float) -> Flap | None:
     """Return the interval between the slow-link fault taking effect on all nodes and ending on all nodes."""
     # Use only the incident spec's faults, not manually injected ones.
-    slow = [line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND]
-    steps = {line["phase"]: line for line in slow if line["ms"] >= FLAP_MS * scale}
-    if "landed" not in steps or "ended" not in steps:
+    latency_faults = [line for line in records.faults() if line["do"] == "slow" and line["on"] != HAND]
+    phases = {line["phase"]: line for line in latency_faults if line["ms"] >= FLAP_MS * scale}
+    if "landed" not in phases or "ended" not in phases:
         return None
-    return Flap(steps["landed"]["mono_ns"], steps["ended"]["mono_ns"], (steps["landed"].where, steps["ended"].where))
+    return Flap(
+        phases["landed"]["mono_ns"], phases["ended"]["mono_ns"], (phases["landed"].where, phases["ended"].where)
+    )
 
 
 def _acked_writes(history: list[Line]) -> list[Line]:
     return [line for line in history if line["type"] == "ok" and line["f"] == "put"]
 
 
-def _gaps(history: list[Line], flap: Flap, window_ns: float) -> Iterator[tuple[Line, Line]]:
-    """Yield the gaps of at least one window between acknowledged writes. The flap's start and end also bound gaps."""
-    ends = [Line(where, {"time": at_ns}) for where, at_ns in zip(flap.where, (flap.begin_ns, flap.end_ns), strict=True)]
+def _find_gaps(history: list[Line], flap: Flap, min_gap_ns: float) -> Iterator[tuple[Line, Line]]:
+    """Yield the gaps of at least `min_gap_ns` between acknowledged writes, or between a write and a flap boundary."""
+    bounds = [
+        Line(where, {"time": at_ns}) for where, at_ns in zip(flap.where, (flap.start_ns, flap.end_ns), strict=True)
+    ]
     acked = [line for line in _acked_writes(history) if flap.contains(line["time"])]
-    for since, until in pairwise([ends[0], *acked, ends[1]]):
-        if until["time"] - since["time"] >= window_ns:
-            yield since, until
+    for gap_start, gap_end in pairwise([bounds[0], *acked, bounds[1]]):
+        if gap_end["time"] - gap_start["time"] >= min_gap_ns:
+            yield gap_start, gap_end
 
 
-def _gap_evidence(since: Line, until: Line, flap: Flap, window_ns: float) -> list[Evidence]:
-    """Return one violation for each full window in a gap."""
-    count = int((until["time"] - since["time"]) // window_ns)
-    begins_s = [(since["time"] - flap.begin_ns + i * window_ns) / 1e9 for i in range(count)]
-    length_s = window_ns / 1e9
+def _gap_evidence(gap_start: Line, gap_end: Line, flap: Flap, min_gap_ns: float) -> list[Evidence]:
+    """Return one violation for each full `min_gap_ns` in a gap."""
+    count = int((gap_end["time"] - gap_start["time"]) // min_gap_ns)
+    offsets_s = [(gap_start["time"] - flap.start_ns + i * min_gap_ns) / 1e9 for i in range(count)]
+    length_s = min_gap_ns / 1e9
     return [
         Evidence(
             "no_write",
-            (since.where, until.where),
-            f"{s:.1f} s into the flap: no write acknowledged for {length_s:g} s",
+            (gap_start.where, gap_end.where),
+            f"{offset_s:.1f} s into the flap: no write acknowledged for {length_s:g} s",
             subjects=(),
         )
-        for s in begins_s
+        for offset_s in offsets_s
     ]
 
 
@@ -112,9 +122,9 @@ def _gap_evidence(since: Line, until: Line, flap: Flap, window_ns: float) -> lis
 
 
 def _had_leader_before(records: Records, history: list[Line], flap: Flap) -> bool:
-    roles = [line for node in NODES for line in records.trace(node, "raft.role") if line["mono_ns"] < flap.begin_ns]
+    roles = [line for node in NODES for line in records.trace(node, "raft.role") if line["mono_ns"] < flap.start_ns]
     return any(line["role"] == "leader" for line in roles) and any(
-        line["time"] < flap.begin_ns for line in _acked_writes(history)
+        line["time"] < flap.start_ns for line in _acked_writes(history)
     )
 
 
@@ -136,7 +146,7 @@ def _metrics(records: Records, history: list[Line], flap: Flap) -> dict[str, int
         line["term"] for node in NODES for line in records.trace(node, "raft.state") if flap.contains(line["mono_ns"])
     ]
     times = [line["time"] for line in _acked_writes(history) if flap.contains(line["time"])]
-    longest_ns = max(after - before for before, after in pairwise([flap.begin_ns, *times, flap.end_ns]))
+    longest_ns = max(after - before for before, after in pairwise([flap.start_ns, *times, flap.end_ns]))
     term_increase = max(terms, default=0) - min(terms, default=0)
     return {
         "answered": len(times),
@@ -149,25 +159,25 @@ def _metrics(records: Records, history: list[Line], flap: Flap) -> dict[str, int
 # Linearizability
 
 
-def _operations(history: list[Line]) -> Operations:
+def _to_checker_operations(history: list[Line]) -> Operations:
     """Convert a time-ordered history into checker operations.
 
     Each call gets its own client ID, because a call that timed out would otherwise leave its client busy forever.
     """
     try:
-        return build_operations([_entry(number, line) for number, line in enumerate(history, 1)], "kv")
+        return build_operations([_to_checker_entry(number, line) for number, line in enumerate(history, 1)], "kv")
     except Malformed as malformed:
         raise RecordsBroken(history[malformed.line - 1].where, malformed.reason) from None
 
 
-def _not_linearizable(result: KeyViolation, history: list[Line]) -> Evidence:
+def _linearizability_evidence(result: KeyViolation, history: list[Line]) -> Evidence:
     where = history[result.operation.line - 1].where
     return Evidence(
         "not_linearizable", (where,), f"{result.key}: {result.operation!r} is not linearizable", subjects=()
     )
 
 
-def _entry(number: int, line: Line) -> HistoryEntry:
+def _to_checker_entry(number: int, line: Line) -> HistoryEntry:
     return HistoryEntry(
         line=number,
         kind=line["type"],

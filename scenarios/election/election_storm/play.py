@@ -1,4 +1,12 @@
-"""Workload (three writers at a steady pace) and metamorphic cases that vary the Raft timeouts and link latency."""
+"""The workload and the metamorphic test cases of the election-storm incident.
+
+In this incident, a short election timeout causes endless Raft elections on a slow network.
+
+Workload: three writers at a steady pace.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the Raft timeouts
+and link latency.
+"""
 
 from __future__ import annotations
 
@@ -8,26 +16,25 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 WRITERS = ("w1", "w2", "w3")
-KEYS = 12
+KEY_COUNT = 12
 # Enough for 17 s at one operation per 50 ms. A writer that waits for slow responses runs fewer.
-PER_WRITER = 340
-READS = 5  # every fifth operation is a read
+OPERATIONS_PER_WRITER = 340
+READ_EVERY = 5  # every fifth operation is a read
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return each writer's operations in order. Values contain the writer's name and a sequence number."""
-    return [_operation(writer, number, rng) for writer in WRITERS for number in range(1, PER_WRITER + 1)]
+    return [_operation(writer, number, rng) for writer in WRITERS for number in range(1, OPERATIONS_PER_WRITER + 1)]
 
 
 def _operation(writer: str, number: int, rng: random.Random) -> dict[str, Any]:
-    key = f"k{rng.randrange(KEYS)}"
-    if number % READS == 0:
+    key = f"k{rng.randrange(KEY_COUNT)}"
+    if number % READ_EVERY == 0:
         return {"writer": writer, "f": "get", "key": key}
     return {"writer": writer, "f": "put", "key": key, "value": f"{writer}-{number}"}
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="timeouts above the round-trip time, without CheckQuorum",

@@ -1,5 +1,7 @@
 """Stock reservations (holds) in Redis: one key per unit, whose value identifies the owner.
 
+Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
+
 The caller chooses how safe each operation is:
 - `take` sets the key and its TTL in one command (`SET NX PX`). Taking without a TTL and then calling `extend` leaves a
   window for a crash.
@@ -10,14 +12,14 @@ from __future__ import annotations
 
 from scenarios.kit.redis_keys import EXTEND, RELEASE, OwnedRedisKeys
 
-PREFIX = "hold:"
+HOLD_PREFIX = "hold:"
 _LEASE_PREFIX = "alive:"
 
-_TAKE = "if redis.call('set', KEYS[1], ARGV[1], 'NX') then return 1 end return 0"
-_TAKE_WITH_TTL = "if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 1 end return 0"
+_ACQUIRE = "if redis.call('set', KEYS[1], ARGV[1], 'NX') then return 1 end return 0"
+_ACQUIRE_WITH_TTL = "if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 1 end return 0"
 _RENEW_LEASE = "redis.call('set', KEYS[1], '1', 'PX', ARGV[1]) return 1"
 _EXPIRE = "return redis.call('pexpire', KEYS[1], ARGV[1])"
-_DROP = "return redis.call('del', KEYS[1])"
+_DELETE = "return redis.call('del', KEYS[1])"
 
 
 class Holds(OwnedRedisKeys):
@@ -26,8 +28,8 @@ class Holds(OwnedRedisKeys):
     async def take(self, unit: str, owner: str, ttl_ms: int | None) -> bool:
         """Acquire a hold. Return False if the unit is already held. Without `ttl_ms`, the hold never expires."""
         if ttl_ms is None:
-            return bool(await self._port.script(_TAKE, (self._key(unit),), owner))
-        return bool(await self._port.script(_TAKE_WITH_TTL, (self._key(unit),), owner, ttl_ms))
+            return bool(await self._port.script(_ACQUIRE, (self._key(unit),), owner))
+        return bool(await self._port.script(_ACQUIRE_WITH_TTL, (self._key(unit),), owner, ttl_ms))
 
     async def extend(self, unit: str, ttl_ms: int, owner: str | None) -> bool:
         """Reset the hold's TTL. Return False if there is no matching hold."""
@@ -36,10 +38,11 @@ class Holds(OwnedRedisKeys):
 
     async def drop(self, unit: str, owner: str | None) -> bool:
         """Release a hold. Return False if there is no matching hold."""
-        script, owner_args = (_DROP, ()) if owner is None else (RELEASE, (owner,))
+        script, owner_args = (_DELETE, ()) if owner is None else (RELEASE, (owner,))
         return bool(await self._port.script(script, (self._key(unit),), *owner_args))
 
     async def owner_of(self, unit: str) -> str | None:
+        """Return the owner token of a unit's hold, or None if the unit is not held."""
         return await self._port.get(self._key(unit))
 
     async def held_units(self) -> list[str]:
@@ -52,7 +55,8 @@ class Holds(OwnedRedisKeys):
         await self._port.script(_RENEW_LEASE, (f"{self._prefix}{_LEASE_PREFIX}{life}",), ttl_ms)
 
     async def has_lease(self, life: str) -> bool:
+        """Return whether the worker process `life` has a lease that has not expired."""
         return await self._port.get(f"{self._prefix}{_LEASE_PREFIX}{life}") is not None
 
     def _key(self, unit: str) -> str:
-        return f"{self._prefix}{PREFIX}{unit}"
+        return f"{self._prefix}{HOLD_PREFIX}{unit}"

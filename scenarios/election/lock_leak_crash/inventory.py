@@ -1,6 +1,10 @@
 """The inventory service: it lists unsold units and keeps a ledger of holds, sales, releases and rejections.
 
-It is the same in both variants. It records every sale that is requested; only the holds prevent selling a unit twice.
+Runs as the process `inventory` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
+reservations locked.
+
+This process is the same in both variants. It records every sale that is requested; only the holds prevent selling a
+unit twice.
 
 A record is durable before the response is sent, and a worker reports the end of its hold before deleting the key. Each
 hold's interval in the ledger therefore starts after the key was set and ends before the worker deletes it.
@@ -16,8 +20,8 @@ from scenarios.kit.calls import OK, serve
 from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 
-GONE = 409  # the unit is already sold
-ENDS = ("released", "lost", "reaped")
+ALREADY_SOLD = 409  # the unit is already sold
+END_REASONS = ("released", "lost", "reaped")
 
 
 async def main(process: Process) -> None:
@@ -45,7 +49,7 @@ class Inventory:
     async def held(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Record a new hold. Respond with 409 if the unit was sold in the meantime."""
         if args["unit"] not in self._unsold[_sku(args["unit"])]:
-            return GONE, {}
+            return ALREADY_SOLD, {}
         return await self._record("held", args)
 
     async def sell(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -56,8 +60,8 @@ class Inventory:
         return await self._record("sold", args)
 
     async def end(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        """Record that a hold ended without a sale. `how` is one of `ENDS`."""
-        assert args["how"] in ENDS
+        """Record that a hold ended without a sale. `how` is one of `END_REASONS`."""
+        assert args["how"] in END_REASONS
         return await self._record(args["how"], args)
 
     async def refuse(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:

@@ -1,14 +1,20 @@
-"""Oracle: check the inventory's ledger and the Redis key dump against the supervisor's process exits.
+"""Oracle: check that no stock reservation outlived its crashed worker, and that no unit was sold twice.
+
+Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
+
+A hold is a worker's reservation of one unit. Its owner token names the worker process and the purchase, as in
+`w1/4711/3`. The oracle compares the inventory's ledger and a final dump of the Redis keys with the process exits in the
+supervisor's log.
 
 Violations:
-- A unit is still held at the end by a process that exited more than three seconds earlier (the time allowed for holds
-  to expire).
-- A purchase is rejected while a unit is stranded in that way.
+- A hold has leaked: at the end of the run, its owner has been dead for more than three seconds (the time allowed for
+  holds to expire).
+- A purchase is rejected because of a leaked hold.
 - A unit is sold twice, or held by two running owners at once.
 - The ledger and the shopper disagree about a sale.
 
-Coverage: w1 exited with exactly five holds, one checkout took more than twice the TTL, and w1's product was requested
-repeatedly afterwards.
+Coverage (required for a conclusive run): w1 exited with exactly five holds, one checkout took more than twice the TTL,
+and w1's product was requested repeatedly afterwards.
 """
 
 from __future__ import annotations
@@ -16,13 +22,13 @@ from __future__ import annotations
 from cluster.check.once import repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-VICTIM = "w1"
+CRASHED_WORKER = "w1"
 SKU = "sku3"
 UNITS = 5
-LIMIT_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
+EXPIRY_GRACE_NS = 3_000_000_000  # time allowed for the holds of an exited process to expire
 TTL_NS = 2_000_000_000
 LATE_REQUESTS_MIN = 10
-_ENDS = ("sold", "released", "lost", "reaped")
+_HOLD_END_KINDS = ("sold", "released", "lost", "reaped")
 _NEVER = 2**63
 
 
@@ -30,26 +36,27 @@ def judge(records: Records, params: Params) -> Judgement:
     """Check that no hold leaked after the crash and that no unit was held or sold twice."""
     ledger = records.ledger("inventory")
     dump = records.ledger("dump")
-    limit_ns = round(LIMIT_NS * params.scale)
+    grace_ns = round(EXPIRY_GRACE_NS * params.scale)
     exit_times = _exit_times(records)
     spans = _hold_spans(ledger)
     violations = (
-        *_stranded(dump, exit_times, limit_ns),
-        *_rejected_for_stranded_unit(ledger, spans, exit_times, limit_ns),
+        *_leaked_holds(dump, exit_times, grace_ns),
+        *_rejected_for_leaked_hold(ledger, spans, exit_times, grace_ns),
         *_sold_twice(ledger),
         *_held_twice(spans, exit_times),
         *_mismatched_sales(records.history("shopper"), ledger),
     )
-    exited_ns = _first_death(records)
-    late = [
-        line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > exited_ns + limit_ns
+    crash_ns = _crash_time_ns(records)
+    late_requests = [
+        line for line in records.history("shopper") if line["type"] == "invoke" and line["time"] > crash_ns + grace_ns
     ]
     coverage = {
-        "w1 exited holding exactly the five units of sku3": _units_held_at_death(records, exited_ns) == _units(),
+        "w1 exited holding exactly the five units of sku3": _units_held_at_crash(records, crash_ns)
+        == _all_units_of_sku(),
         "a checkout took more than twice the hold TTL": any(
             span.length_ns > 2 * TTL_NS * params.scale for span in spans
         ),
-        "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late)
+        "sku3 was requested well after the crash": sum(line["value"]["sku"] == SKU for line in late_requests)
         >= LATE_REQUESTS_MIN,
         "the remaining Redis keys were recorded": any(line["kind"] == "dumped" for line in dump),
     }
@@ -70,12 +77,12 @@ class _HoldSpan:
         self.held = held
         self.unit = held["unit"]
         self.owner = held["owner"]
-        self.from_ns = held["mono_ns"]
-        self.until_ns = _NEVER
+        self.start_ns = held["mono_ns"]
+        self.end_ns = _NEVER
 
     @property
     def length_ns(self) -> int:
-        return 0 if self.until_ns == _NEVER else self.until_ns - self.from_ns
+        return 0 if self.end_ns == _NEVER else self.end_ns - self.start_ns
 
 
 def _hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
@@ -85,8 +92,8 @@ def _hold_spans(ledger: list[Line]) -> list[_HoldSpan]:
         if line["kind"] == "held":
             spans.append(_HoldSpan(line))
             active[line["unit"], line["owner"]] = spans[-1]
-        elif line["kind"] in _ENDS and (line["unit"], line["owner"]) in active:
-            active.pop((line["unit"], line["owner"])).until_ns = line["mono_ns"]
+        elif line["kind"] in _HOLD_END_KINDS and (line["unit"], line["owner"]) in active:
+            active.pop((line["unit"], line["owner"])).end_ns = line["mono_ns"]
     return spans
 
 
@@ -99,32 +106,35 @@ def _exit_times(records: Records) -> dict[str, int]:
     }
 
 
-def _died_ns(owner: str, exit_times: dict[str, int]) -> int:
+def _owner_exit_ns(owner: str, exit_times: dict[str, int]) -> int:
+    """Return the exit time of the process that an owner token names, or `_NEVER`."""
     return exit_times.get(owner.rpartition("/")[0], _NEVER)
 
 
-def _first_death(records: Records) -> int:
-    """Return the victim's first exit time, or `_NEVER` if no fault was injected into it."""
-    was_faulted = any(line["target"] == VICTIM and line["phase"] == "landed" for line in records.faults())
-    ends = records.deaths(VICTIM)
-    return ends[0] if was_faulted and ends else _NEVER
+def _crash_time_ns(records: Records) -> int:
+    """Return w1's first exit time, or `_NEVER` if no fault was injected into it."""
+    was_faulted = any(line["target"] == CRASHED_WORKER and line["phase"] == "landed" for line in records.faults())
+    exits = records.deaths(CRASHED_WORKER)
+    return exits[0] if was_faulted and exits else _NEVER
 
 
-def _units_held_at_death(records: Records, exited_ns: int) -> set[str]:
-    """Return the units that the victim had acquired but not sold before its first exit."""
-    taken = {line["unit"] for line in records.trace(VICTIM, "hold.taken") if line["mono_ns"] < exited_ns < _NEVER}
+def _units_held_at_crash(records: Records, crash_ns: int) -> set[str]:
+    """Return the units that w1 had acquired but not sold before its first exit."""
+    taken = {
+        line["unit"] for line in records.trace(CRASHED_WORKER, "hold.taken") if line["mono_ns"] < crash_ns < _NEVER
+    }
     sold = {
-        line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < exited_ns
+        line["unit"] for line in records.ledger("inventory") if line["kind"] == "sold" and line["mono_ns"] < crash_ns
     }
     return taken - sold
 
 
-def _units() -> set[str]:
+def _all_units_of_sku() -> set[str]:
     return {f"{SKU}.u{number}" for number in range(1, UNITS + 1)}
 
 
-def _stranded(dump: list[Line], exit_times: dict[str, int], limit_ns: int) -> list[Evidence]:
-    """Return a violation for each remaining hold whose owner exited more than `limit_ns` before the dump."""
+def _leaked_holds(dump: list[Line], exit_times: dict[str, int], grace_ns: int) -> list[Evidence]:
+    """Return a violation for each remaining hold whose owner exited more than `grace_ns` before the dump."""
     return [
         Evidence(
             "stranded_unit",
@@ -135,19 +145,24 @@ def _stranded(dump: list[Line], exit_times: dict[str, int], limit_ns: int) -> li
         for line in dump
         if line["kind"] == "key"
         and line["key"].startswith("hold:")
-        and line["mono_ns"] - _died_ns(line["value"], exit_times) > limit_ns
+        and line["mono_ns"] - _owner_exit_ns(line["value"], exit_times) > grace_ns
     ]
 
 
-def _rejected_for_stranded_unit(
-    ledger: list[Line], spans: list[_HoldSpan], exit_times: dict[str, int], limit_ns: int
+def _rejected_for_leaked_hold(
+    ledger: list[Line], spans: list[_HoldSpan], exit_times: dict[str, int], grace_ns: int
 ) -> list[Evidence]:
+    """Return a violation for each purchase that was rejected while a unit of its product had a leaked hold."""
     violations = []
     for line in ledger:
         if line["kind"] != "refused":
             continue
         span = next(
-            (span for span in spans if _blocks_shopper(span, spans, line, _died_ns(span.owner, exit_times) + limit_ns)),
+            (
+                span
+                for span in spans
+                if _blocks_purchase(span, spans, line, _owner_exit_ns(span.owner, exit_times) + grace_ns)
+            ),
             None,
         )
         if span is not None:
@@ -159,12 +174,12 @@ def _rejected_for_stranded_unit(
     return violations
 
 
-def _blocks_shopper(span: _HoldSpan, spans: list[_HoldSpan], rejection: Line, from_ns: int) -> bool:
+def _blocks_purchase(span: _HoldSpan, spans: list[_HoldSpan], rejection: Line, leaked_ns: int) -> bool:
     """Return whether a dead owner's hold blocked a purchase: it had not ended, and the unit was not held again."""
     now_ns = rejection["mono_ns"]
-    if not span.unit.startswith(f"{rejection['sku']}.") or not from_ns < now_ns < span.until_ns:
+    if not span.unit.startswith(f"{rejection['sku']}.") or not leaked_ns < now_ns < span.end_ns:
         return False
-    return not any(other.unit == span.unit and span.from_ns < other.from_ns < now_ns for other in spans)
+    return not any(other.unit == span.unit and span.start_ns < other.start_ns < now_ns for other in spans)
 
 
 def _sold_twice(ledger: list[Line]) -> list[Evidence]:
@@ -184,9 +199,9 @@ def _held_twice(spans: list[_HoldSpan], exit_times: dict[str, int]) -> list[Evid
     """Return a violation for each hold that began while a running owner still held the same unit."""
     violations = []
     for i, span in enumerate(spans):
-        until_ns = min(span.until_ns, _died_ns(span.owner, exit_times))
+        end_ns = min(span.end_ns, _owner_exit_ns(span.owner, exit_times))
         for other in spans[i + 1 :]:
-            if other.unit == span.unit and other.from_ns < until_ns:
+            if other.unit == span.unit and other.start_ns < end_ns:
                 text = f"{span.unit}: held by {other.owner} while {span.owner} was running and had not released it"
                 violations.append(
                     Evidence("held_twice", (span.held.where, other.held.where), text, subjects=(span.unit,))

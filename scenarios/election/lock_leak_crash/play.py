@@ -1,4 +1,11 @@
-"""Workload (80 purchases for 40 units) and metamorphic cases that vary the TTL, heartbeat and crash cleanup.
+"""The workload and the metamorphic test cases of the lock-leak-crash incident.
+
+In this incident, a crashed checkout worker leaves its stock reservations locked.
+
+Workload: 80 purchases for 40 units.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the TTL, heartbeat
+and crash cleanup.
 
 Five purchases are in progress on w1 when it crashes, twenty request the same product afterwards, and one has a long
 checkout. Times and durations are in ticks of 100 ms, multiplied by the run's time scale.
@@ -13,37 +20,36 @@ from scenarios.model import Metamorphic
 
 UNITS = 5
 HELD_SKU = "sku3"
-LONG_SKU = "sku5"
-CRASH_AT = 10
+LONG_CHECKOUT_SKU = "sku5"
+CRASH_TICK = 10
 # Two purchases before the crashed worker's holds can have expired, and 18 well afterwards.
-AFTERWARDS = (15, 25, *(45 + 4 * i for i in range(18)))
-LONG_AT = 20
-LONG_CHECKOUT = 50
-DURING_THE_LONG_ONE = (50, 60)
-OTHERS = 52
-_END = 118
+TICKS_AFTER_CRASH = (15, 25, *(45 + 4 * i for i in range(18)))
+LONG_CHECKOUT_TICK = 20
+LONG_CHECKOUT_DURATION = 50
+TICKS_DURING_LONG_CHECKOUT = (50, 60)
+OTHER_PURCHASES = 52
+_LAST_TICK = 118
 _SURVIVORS = ("w2", "w3", "w4")
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the purchases in time order. Before its crash, w1 receives only the five for sku3."""
-    purchases: list[tuple[int, str, str, int]] = [(CRASH_AT, HELD_SKU, "w1", 3)] * UNITS
-    purchases += [(at, HELD_SKU, rng.choice(_SURVIVORS), rng.randint(2, 4)) for at in AFTERWARDS]
-    purchases += [(LONG_AT, LONG_SKU, "w2", LONG_CHECKOUT)]
-    purchases += [(at, LONG_SKU, "w3", 2) for at in DURING_THE_LONG_ONE]
-    for _ in range(OTHERS):
-        at = rng.randint(0, _END)
-        worker = rng.choice(_SURVIVORS if at < LONG_CHECKOUT else ("w1", *_SURVIVORS))
-        purchases.append((at, f"sku{rng.choice((1, 2, 4, 6, 7, 8))}", worker, rng.randint(2, 4)))
+    purchases: list[tuple[int, str, str, int]] = [(CRASH_TICK, HELD_SKU, "w1", 3)] * UNITS
+    purchases += [(tick, HELD_SKU, rng.choice(_SURVIVORS), rng.randint(2, 4)) for tick in TICKS_AFTER_CRASH]
+    purchases += [(LONG_CHECKOUT_TICK, LONG_CHECKOUT_SKU, "w2", LONG_CHECKOUT_DURATION)]
+    purchases += [(tick, LONG_CHECKOUT_SKU, "w3", 2) for tick in TICKS_DURING_LONG_CHECKOUT]
+    for _ in range(OTHER_PURCHASES):
+        tick = rng.randint(0, _LAST_TICK)
+        worker = rng.choice(_SURVIVORS if tick < LONG_CHECKOUT_DURATION else ("w1", *_SURVIVORS))
+        purchases.append((tick, f"sku{rng.choice((1, 2, 4, 6, 7, 8))}", worker, rng.randint(2, 4)))
     purchases.sort(key=lambda purchase: purchase[0])
     return [
-        {"id": f"p-{number:02}", "at": at, "sku": sku, "worker": worker, "checkout": checkout}
-        for number, (at, sku, worker, checkout) in enumerate(purchases, 1)
+        {"id": f"p-{number:02}", "at": tick, "sku": sku, "worker": worker, "checkout": checkout}
+        for number, (tick, sku, worker, checkout) in enumerate(purchases, 1)
     ]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="TTL without a heartbeat",

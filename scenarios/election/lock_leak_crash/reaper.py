@@ -1,5 +1,7 @@
 """Crash cleanup by peers (`crash_cleanup=reaper`): workers release the holds of any worker whose lease has expired.
 
+Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
+
 Invariants:
 - A hold is released only after its owner's lease has expired in Redis, and only if the key still has that owner.
 - A worker acquires its lease before it takes any hold.
@@ -16,22 +18,27 @@ RENEWALS_PER_TTL = 4  # lease renewals per lease TTL
 
 
 class Reaper:
-    """Renews this worker's lease and reaps orphaned holds. `life` (`w1/4711`) is the prefix of its owner tokens."""
+    """Renews this worker's lease and releases the holds of workers whose lease has expired.
+
+    `life` identifies this worker process by name and PID (`w1/4711`), and is the prefix of its owner tokens. `alive_ms`
+    is the TTL of its lease.
+    """
 
     def __init__(self, life: str, holds: Holds, inventory: Caller, alive_ms: float) -> None:
-        self._life = life
+        self._worker_id = life
         self._holds = holds
         self._inventory = inventory
         self._lease_ms = round(alive_ms)
 
     async def open(self, tasks: asyncio.TaskGroup) -> None:
-        await self._holds.renew_lease(self._life, self._lease_ms)
+        """Acquire the worker's lease, and start a task that renews it and releases orphaned holds."""
+        await self._holds.renew_lease(self._worker_id, self._lease_ms)
         tasks.create_task(self._renew_and_reap())
 
     async def _renew_and_reap(self) -> None:
         while True:
             await asyncio.sleep(self._lease_ms / 1_000 / RENEWALS_PER_TTL)
-            await self._holds.renew_lease(self._life, self._lease_ms)
+            await self._holds.renew_lease(self._worker_id, self._lease_ms)
             await self._reap()
 
     async def _reap(self) -> None:

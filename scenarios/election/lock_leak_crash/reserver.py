@@ -1,5 +1,8 @@
 """A checkout worker: it holds a unit during a shopper's checkout, sells it, and releases the hold.
 
+Runs as the processes `w1` to `w4` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
+reservations locked.
+
 Broken: holds have no TTL, so they leak when the worker crashes. Fixed: holds have a TTL, are renewed by a heartbeat,
 and are used only if they still carry the worker's owner token.
 
@@ -26,8 +29,8 @@ from scenarios.election.lock_leak_crash.reaper import Reaper
 from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.process import Process
 
-REFUSED = 409
-LOST = 410
+NO_UNIT_AVAILABLE = 409
+HOLD_LOST = 410
 
 
 async def main(process: Process) -> None:
@@ -35,9 +38,9 @@ async def main(process: Process) -> None:
     inventory = Caller(process.socket_of("inventory"))  # connects lazily, because servers start in any order
     worker = Reserver(process, holds, inventory)
     if process.toggle("crash_cleanup") == "reaper":
-        await Reaper(worker.life, holds, inventory, process.args["alive_ms"]).open(process.tasks)
+        await Reaper(worker.worker_id, holds, inventory, process.args["alive_ms"]).open(process.tasks)
     if process.toggle("crash_cleanup") == "atexit":
-        worker.clean_up_on_term()
+        worker.install_sigterm_handler()
     await serve(process.socket_of(process.name), {"purchase": worker.purchase}, process.tasks)
     await process.for_ever()
 
@@ -50,19 +53,19 @@ class Reserver:
         self._holds = holds
         self._inventory = inventory
         self._held: dict[str, tuple[str, asyncio.Task[Any]]] = {}  # unit -> (owner token, checkout task)
-        self._purchases = 0
-        self.life = f"{process.name}/{os.getpid()}"
+        self._purchase_count = 0
+        self.worker_id = f"{process.name}/{os.getpid()}"
 
     async def purchase(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Hold a unit during checkout and sell it. Respond with 409 if none is free, or 410 if the hold was lost."""
         purchase = args["purchase"]
         sku = args["sku"]
-        self._purchases += 1
-        owner = f"{self.life}/{self._purchases}"
-        unit = await self._hold_one(sku, owner, purchase)
+        self._purchase_count += 1
+        owner = f"{self.worker_id}/{self._purchase_count}"
+        unit = await self._hold_free_unit(sku, owner, purchase)
         if unit is None:
             await self._inventory.call("refuse", sku=sku, purchase=purchase)
-            return REFUSED, {}
+            return NO_UNIT_AVAILABLE, {}
         task = asyncio.current_task()
         assert task is not None
         self._held[unit] = owner, task
@@ -71,7 +74,7 @@ class Reserver:
         finally:
             del self._held[unit]
 
-    async def _hold_one(self, sku: str, owner: str, purchase: str) -> str | None:
+    async def _hold_free_unit(self, sku: str, owner: str, purchase: str) -> str | None:
         """Hold the first free unit of a product and return it, or return None if none is free."""
         for unit in (await self._inventory.call("stock", sku=sku)).body["units"]:
             if not await self._take_hold(unit, owner):
@@ -83,6 +86,7 @@ class Reserver:
         return None
 
     async def _take_hold(self, unit: str, owner: str) -> bool:
+        """Try to acquire a hold, in one command or two as the `atomic` setting specifies."""
         ttl_ms = self._ttl_ms()
         atomic = self._process.toggle("atomic") == "on"
         if not await self._holds.take(unit, owner, ttl_ms if atomic else None):
@@ -96,18 +100,18 @@ class Reserver:
 
     async def _check_out(self, unit: str, owner: str, purchase: str, checkout: int) -> tuple[int, dict[str, Any]]:
         """Wait `checkout` ticks, then sell the unit and release the hold."""
-        async with self._extended_hold(unit, owner):
+        async with self._keep_hold_alive(unit, owner):
             await self._process.failpoint("inv.after_hold", unit=unit, owner=owner)
             await asyncio.sleep(checkout * self._process.args["tick_ms"] / 1_000)
         if self._owner_to_compare(owner) is not None and await self._holds.owner_of(unit) != owner:
             await self._inventory.call("end", how="lost", unit=unit, owner=owner, purchase=purchase)
-            return LOST, {}
+            return HOLD_LOST, {}
         await self._inventory.call("sell", unit=unit, owner=owner, purchase=purchase)
         await self._holds.drop(unit, self._owner_to_compare(owner))
         return OK, {"unit": unit}
 
     @asynccontextmanager
-    async def _extended_hold(self, unit: str, owner: str) -> AsyncIterator[None]:
+    async def _keep_hold_alive(self, unit: str, owner: str) -> AsyncIterator[None]:
         """Renew the hold every TTL/3 while the body runs, if `heartbeat` is on."""
         heartbeat = self._process.tasks.create_task(self._renew_periodically(unit, owner))
         try:
@@ -122,7 +126,7 @@ class Reserver:
             if ttl_ms is not None and self._process.toggle("heartbeat") == "on":
                 await self._holds.extend(unit, ttl_ms, self._owner_to_compare(owner))
 
-    def clean_up_on_term(self) -> None:
+    def install_sigterm_handler(self) -> None:
         """Install a SIGTERM handler that releases this worker's holds. It cannot help after SIGKILL."""
 
         def on_sigterm() -> None:

@@ -1,5 +1,8 @@
 """The shoppers: each purchase is sent to its worker at its scheduled time, on its own connection.
 
+Runs as the process `shopper` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
+reservations locked.
+
 The traffic is the same in both variants.
 
 Process args: `purchases` (each with `id`, `at`, `sku`, `worker` and `checkout`), `tick_ms` (the unit of their times).

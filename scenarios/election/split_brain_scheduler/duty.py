@@ -1,5 +1,7 @@
 """The schedulers' leader lock and job log, which share one store: Redis (broken variant) or Raft (fixed variant).
 
+Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
+
 Every method raises `FaultlineError` if the store does not respond. The operation, including an acquisition, may still
 have taken effect.
 """
@@ -13,7 +15,7 @@ from cluster.backends.etcd.lock import KvLock
 from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 
-NAME = "duty"
+LOCK_NAME = "duty"
 # Timeout for a request to the store.
 TIMEOUT_MS = 1_000.0
 
@@ -49,16 +51,16 @@ class KvLeaderStore:
         self._log_prefix = f"{prefix}done:"
 
     async def acquire(self, owner: str, ttl_ms: int) -> int | None:
-        return await self._lock.acquire(NAME, owner, ttl_ms)
+        return await self._lock.acquire(LOCK_NAME, owner, ttl_ms)
 
     async def extend(self, owner: str, ttl_ms: int) -> bool:
-        return await self._lock.extend(NAME, owner, ttl_ms)
+        return await self._lock.extend(LOCK_NAME, owner, ttl_ms)
 
     async def release(self, owner: str) -> bool:
-        return await self._lock.release(NAME, owner)
+        return await self._lock.release(LOCK_NAME, owner)
 
     async def holder(self) -> str | None:
-        return await self._lock.holder(NAME)
+        return await self._lock.holder(LOCK_NAME)
 
     async def record(self, entry: str) -> None:
         await self._kv.put(f"{self._log_prefix}{entry}", "1")
@@ -74,4 +76,4 @@ async def open_leader_store(process: Process, lock: str, *, replicated: bool) ->
     # Imported lazily: the Redis client takes about 250 ms to load.
     from scenarios.election.split_brain_scheduler.redis_duty import RedisLeaderStore
 
-    return RedisLeaderStore(process.backends["redis"], process.key_prefix, NAME, replicated=replicated)
+    return RedisLeaderStore(process.backends["redis"], process.key_prefix, LOCK_NAME, replicated=replicated)

@@ -1,8 +1,11 @@
 """The mail service: it sends batches of email for the schedulers and records what it has sent.
 
-It does not deduplicate, so a repeated request is sent again. Broken: it accepts requests from any scheduler. Fixed
-(`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can register its token with
-`fence` and then read `state` without racing the old leader.
+Runs as the process `mailer` in the split-brain-scheduler incident, in which two schedulers lead during a partition and
+send the same email.
+
+This process does not deduplicate, so a repeated request is sent again. Broken: it accepts requests from any scheduler.
+Fixed (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can register its token
+with `fence` and then read `state` without racing the old leader.
 
 A ledger record is durable before it is acknowledged or appears in `state`.
 
@@ -62,12 +65,12 @@ class Mailer:
 
     async def execute(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
         """Send one batch to recipients `first` to `last`. Respond with 412 if the fencing token is stale."""
-        line = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
+        fields = {name: args[name] for name in ("job", "slot", "batch", "first", "last", "token", "caller")}
         higher_token = self._check_token(args["token"])
         if higher_token is not None:
-            await self._ledger.append("rejected", **line, seen=higher_token)
+            await self._ledger.append("rejected", **fields, seen=higher_token)
             return STALE, {"seen": higher_token}
-        await self._ledger.append("delivered", **line)
+        await self._ledger.append("delivered", **fields)
         self._sent.setdefault(f"{args['job']}@{args['slot']}", []).append(args["batch"])
         return OK, {}
 

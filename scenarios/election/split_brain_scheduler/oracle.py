@@ -1,9 +1,15 @@
 """Oracle: check the mailer's ledger for email that was sent twice, never sent, or not in the workload.
 
-Coverage: the network was partitioned, s1 was paused for longer than the lock TTL, another scheduler led meanwhile, and
-s1 sent its pending request after resuming. With Redis, two leaders must have been active at once, unless a replica must
-acknowledge the lock, in which case neither side may get it. With Raft and fencing, the mailer must have rejected s1's
-late request.
+Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
+
+Five schedulers, s1 to s5, elect a leader that sends email through the mailer. The first leader, s1, is paused and ends
+up on the minority side of the partition.
+
+Coverage (required for a conclusive run): the network was partitioned, s1 was paused for longer than the lock TTL,
+another scheduler led meanwhile, and s1 sent its pending request after resuming. With Redis and asynchronous
+replication, two leaders must also have been active at once.
+
+With Raft and fencing, the fix counts as effective only if the mailer rejected s1's late request.
 """
 
 from __future__ import annotations
@@ -35,13 +41,13 @@ def judge(records: Records, params: Params) -> Judgement:
     if params.toggles["stop"] == "before_execute":
         coverage["s1 sent a request after it resumed"] = bool(records.sent_after_pause(OLD_LEADER))
     if params.toggles["lock"] == "redis" and params.toggles["replication"] == "async":
-        coverage["two leaders were active at the same time"] = _interleaved(delivered)
+        coverage["two leaders were active at the same time"] = _senders_alternated(delivered)
     if (params.toggles["lock"], params.toggles["fencing"], params.toggles["stop"]) == ("raft", "on", "before_execute"):
         fix_checks["the mailer rejected s1's request after the pause"] = any(
             line["caller"] == OLD_LEADER for line in rejected
         )
     all_done = records.all_done()
-    violations = (*_duplicate_mails(delivered), *_missed(jobs, delivered, all_done=all_done))
+    violations = (*_duplicate_emails(delivered), *_missing_and_unexpected(jobs, delivered, all_done=all_done))
     callers = {line["caller"] for line in delivered}
     metrics: dict[str, int | float] = {
         "mails": sum(line["last"] - line["first"] + 1 for line in delivered),
@@ -52,9 +58,9 @@ def judge(records: Records, params: Params) -> Judgement:
     return Judgement(violations, coverage, metrics, cured=fix_checks, finished={"all schedulers finished": all_done})
 
 
-def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
+def _duplicate_emails(delivered: list[Line]) -> list[Evidence]:
     """Return one violation for each repeated email to the same recipient."""
-    mails = ((key, line) for line in delivered for key in _mails(line))
+    emails = ((key, line) for line in delivered for key in _emails_in_batch(line))
     return [
         Evidence(
             "mailed_twice",
@@ -63,11 +69,13 @@ def _duplicate_mails(delivered: list[Line]) -> list[Evidence]:
             f"and again by {duplicate['caller']} with token {duplicate['token']}",
             subjects=(str(key.slot),),
         )
-        for (key, first), (_, duplicate) in repeats(mails, lambda mail: mail[0])
+        for (key, first), (_, duplicate) in repeats(emails, lambda email: email[0])
     ]
 
 
-class _Mail(NamedTuple):
+class _Email(NamedTuple):
+    """The identity of one email: its job, the job's time slot, and its recipient."""
+
     job: str
     slot: int
     recipient: int
@@ -76,18 +84,18 @@ class _Mail(NamedTuple):
         return f"{self.job}@{self.slot} to {self.recipient}"
 
 
-def _mails(line: Line) -> list[_Mail]:
-    return [_Mail(line["job"], line["slot"], recipient) for recipient in range(line["first"], line["last"] + 1)]
+def _emails_in_batch(line: Line) -> list[_Email]:
+    return [_Email(line["job"], line["slot"], recipient) for recipient in range(line["first"], line["last"] + 1)]
 
 
-def _missed(jobs: list[dict[str, object]], delivered: list[Line], *, all_done: bool) -> list[Evidence]:
+def _missing_and_unexpected(jobs: list[dict[str, object]], delivered: list[Line], *, all_done: bool) -> list[Evidence]:
     """Return violations for unexpected email and, once the schedulers have finished (`all_done`), for missing email."""
     planned = [
-        _Mail(str(job["job"]), int(str(job["slot"])), recipient)
+        _Email(str(job["job"]), int(str(job["slot"])), recipient)
         for job in jobs
         for recipient in range(1, int(str(job["batches"])) * int(str(job["recipients"])) + 1)
     ]
-    sent = dict.fromkeys(key for line in delivered for key in _mails(line))
+    sent = dict.fromkeys(key for line in delivered for key in _emails_in_batch(line))
     missing = [key for key in dict.fromkeys(planned) if key not in sent]
     expected = set(planned)
     unexpected = [key for key in sent if key not in expected]
@@ -115,13 +123,14 @@ def _sent_during_pause(records: Records, delivered: list[Line]) -> list[Line]:
     return [
         line
         for line in delivered
-        if line["caller"] != OLD_LEADER and any(a < line["mono_ns"] < b for a, b in _pauses_of_old_leader(records))
+        if line["caller"] != OLD_LEADER
+        and any(start_ns < line["mono_ns"] < end_ns for start_ns, end_ns in _pauses_of_old_leader(records))
     ]
 
 
-def _interleaved(delivered: list[Line]) -> bool:
+def _senders_alternated(delivered: list[Line]) -> bool:
     """Return whether senders alternated (A, B, A), which consecutive leader terms do not produce."""
     # Ignore s1: it sends once when it resumes, regardless of the current leader.
     callers = [line["caller"] for line in delivered if line["caller"] != OLD_LEADER]
-    changes = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
-    return len(changes) > len(set(changes))
+    sender_sequence = [caller for i, caller in enumerate(callers) if i == 0 or callers[i - 1] != caller]
+    return len(sender_sequence) > len(set(sender_sequence))

@@ -1,4 +1,11 @@
-"""Workload (one email per second and a newsletter) and metamorphic cases that vary the lock store and fencing.
+"""The workload and the metamorphic test cases of the split-brain-scheduler incident.
+
+In this incident, two schedulers lead during a partition and send the same email.
+
+Workload: one email per second and a newsletter.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the lock store and
+fencing.
 
 The cases show that neither a consensus lock nor fencing is sufficient alone, and that a new leader must also check what
 was already sent.
@@ -11,28 +18,29 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-TICKS = 19
-CAMPAIGN_SLOT = 11
+PERIODIC_JOBS = 19
+NEWSLETTER_SLOT = 11
 BATCHES = 20
-RECIPIENTS = 100
+RECIPIENTS_PER_BATCH = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the jobs with the slots in which they are due. Only the newsletter's name is random."""
-    ticks = [{"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, TICKS + 1)]
+    periodic_jobs = [
+        {"job": "tick", "slot": slot, "batches": 1, "recipients": 1} for slot in range(1, PERIODIC_JOBS + 1)
+    ]
     return [
-        *ticks,
+        *periodic_jobs,
         {
             "job": f"newsletter-{rng.randint(10, 99)}",
-            "slot": CAMPAIGN_SLOT,
+            "slot": NEWSLETTER_SLOT,
             "batches": BATCHES,
-            "recipients": RECIPIENTS,
+            "recipients": RECIPIENTS_PER_BATCH,
         },
     ]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="Raft lock without fencing",
@@ -48,7 +56,7 @@ METAMORPHIC = (
         name="fencing with Redis tokens",
         overrides={"fencing": "on"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS,
+        min_v=BATCHES * RECIPIENTS_PER_BATCH,
         why="both primaries count up from the same value, so the two leaders get equal tokens and neither is rejected",
     ),
     Metamorphic(
@@ -65,14 +73,14 @@ METAMORPHIC = (
         name="longer lock TTL",
         overrides={"ttl_ms": "6000"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS,
+        min_v=BATCHES * RECIPIENTS_PER_BATCH,
         why="a longer TTL only delays the election of the second leader",
     ),
     Metamorphic(
         name="phi accrual failure detector",
         overrides={"detector": "phi"},
         expect="FAIL",
-        min_v=BATCHES * RECIPIENTS,
+        min_v=BATCHES * RECIPIENTS_PER_BATCH,
         why="no failure detector can distinguish a crashed primary from a partitioned one",
     ),
     Metamorphic(

@@ -1,5 +1,8 @@
 """A Sentinel-style Redis monitor: it promotes the replica when a majority of monitors suspect the primary.
 
+Runs as the processes `m1` to `m3` in the split-brain-scheduler incident, in which two schedulers lead during a
+partition and send the same email.
+
 A monitor sees only missing responses, so it cannot distinguish a crashed primary from a partitioned one that still
 serves its side. This creates the broken variant's second primary; the fixed variant does not keep its lock in Redis.
 
@@ -33,17 +36,19 @@ from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.process import Process
 
 PRIMARY = "redis"
-DECIDERS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting -> failure detector algorithm
+DETECTOR_ALGORITHMS = {"fixed": "timeout", "phi": "akka"}  # `detector` setting -> failure detector algorithm
 
 
 async def main(process: Process) -> None:
     promoter = Promoter(process)
     await serve(process.socket_of(process.name), {"opinion": promoter.opinion}, process.tasks)
-    process.tasks.create_task(promoter.watch())
+    process.tasks.create_task(promoter.monitor_primary())
     await process.for_ever()
 
 
 class Promoter:
+    """One monitor: its failure detectors, its probe loop and its RPC handler for the other monitors."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
         args = process.args
@@ -52,9 +57,10 @@ class Promoter:
         self._replica = RedisClient(urls[1])
         self._replica_address = urlsplit(urls[1])
         self._probe_s = args["probe_ms"] / 1_000
-        self._others = [Caller(process.socket_of(name)) for name in args["others"]]
+        self._other_monitors = [Caller(process.socket_of(name)) for name in args["others"]]
         self._detectors = {
-            kind: _detector(decider, args["probe_ms"], args["timeout_ms"]) for kind, decider in DECIDERS.items()
+            kind: _build_detector(decider, args["probe_ms"], args["timeout_ms"])
+            for kind, decider in DETECTOR_ALGORITHMS.items()
         }
         self._promoted = False
 
@@ -62,16 +68,16 @@ class Promoter:
         """Report to another monitor whether this one suspects the primary."""
         return OK, {"down": self._is_primary_down()}
 
-    async def watch(self) -> None:
+    async def monitor_primary(self) -> None:
         """Probe the primary forever, and fail over once a majority of monitors suspect it."""
         while True:
-            primary = await self._probe()
-            if primary is not None:
+            is_primary = await self._probe()
+            if is_primary is not None:
                 for detector in self._detectors.values():
                     detector.record_heartbeat(PRIMARY, now_us())
             if not self._promoted and self._is_primary_down() and await self._majority_agrees():
                 await self._promote()
-            elif self._promoted and primary and self._process.args["speaks"]:
+            elif self._promoted and is_primary and self._process.args["speaks"]:
                 await self._old_primary.follow(
                     str(self._replica_address.hostname), int(self._replica_address.port or 0)
                 )
@@ -101,16 +107,17 @@ class Promoter:
         return not detector.alive(PRIMARY)
 
     async def _majority_agrees(self) -> bool:
-        votes = await asyncio.gather(*map(self._ask_opinion, self._others))
-        return 2 * (1 + sum(votes)) > 1 + len(self._others)
+        votes = await asyncio.gather(*map(self._request_vote, self._other_monitors))
+        return 2 * (1 + sum(votes)) > 1 + len(self._other_monitors)
 
-    async def _ask_opinion(self, other: Caller) -> bool:
+    async def _request_vote(self, other: Caller) -> bool:
+        """Return whether another monitor suspects the primary. A missing response counts as no."""
         try:
             return bool((await other.call("opinion", within_ms=1_000 * self._probe_s)).body["down"])
         except FaultlineError:
             return False
 
 
-def _detector(decider: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
+def _build_detector(decider: str, probe_ms: float, timeout_ms: float) -> FailureDetector:
     policy = DetectPolicy(decider=decider, first_estimate_us=round(probe_ms * MS), timeout_us=round(timeout_ms * MS))
     return FailureDetector(policy, [PRIMARY])

@@ -1,5 +1,7 @@
 """The leader lock and job log on a Redis primary with a replica, using `SET NX PX` (the broken variant).
 
+Part of the split-brain-scheduler incident, in which two schedulers lead during a partition and send the same email.
+
 A client uses the first reachable server that reports the primary role, so two primaries can each grant the lock.
 
 Replication is asynchronous unless `replicated` is set, which uses `WAIT`. If `WAIT` times out, the write still exists
@@ -22,8 +24,8 @@ from scenarios.kit.redis_lock import ACQUIRE
 # Timeout per server: long enough for a busy machine, but short compared with the lock TTL.
 TIMEOUT_S = 0.5
 WAIT_MS = 100
-_RECORD = "return redis.call('sadd', KEYS[1], ARGV[1])"
-_RECORDED = "return redis.call('smembers', KEYS[1])"
+_ADD_LOG_ENTRY = "return redis.call('sadd', KEYS[1], ARGV[1])"
+_READ_LOG = "return redis.call('smembers', KEYS[1])"
 T = TypeVar("T")
 
 
@@ -48,21 +50,21 @@ class RedisLeaderStore:
         return cast(int, token) or None
 
     async def extend(self, owner: str, ttl_ms: int) -> bool:
-        done, is_replicated = await self._write(EXTEND, self._keys[:1], owner, ttl_ms)
-        return bool(done) and is_replicated
+        succeeded, is_replicated = await self._write(EXTEND, self._keys[:1], owner, ttl_ms)
+        return bool(succeeded) and is_replicated
 
     async def release(self, owner: str) -> bool:
-        done, _ = await self._write(RELEASE, self._keys[:1], owner)
-        return bool(done)
+        succeeded, _ = await self._write(RELEASE, self._keys[:1], owner)
+        return bool(succeeded)
 
     async def holder(self) -> str | None:
         return await self._on_primary(lambda server: server.get(self._keys[0]))
 
     async def record(self, entry: str) -> None:
-        await self._write(_RECORD, (self._log_key,), entry)
+        await self._write(_ADD_LOG_ENTRY, (self._log_key,), entry)
 
     async def recorded(self) -> set[str]:
-        return set(await self._on_primary(lambda server: server.script(_RECORDED, (self._log_key,))))
+        return set(await self._on_primary(lambda server: server.script(_READ_LOG, (self._log_key,))))
 
     async def close(self) -> None:
         for server in self._servers:

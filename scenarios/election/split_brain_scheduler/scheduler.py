@@ -1,10 +1,13 @@
 """A job scheduler: while it holds the leader lock, it runs each job on time, in order, and logs its completion.
 
+Runs as the processes `s1` to `s5` in the split-brain-scheduler incident, in which two schedulers lead during a
+partition and send the same email.
+
 Broken: the lock is in Redis, and a new leader catches up from the job log. Fixed: the lock is a Raft lease, and a new
 leader registers its fencing token with the mailer and asks it what was sent (`fence_on_acquire`).
 
-The leader checks the lock immediately before each job, but it can still be paused between the check and the job. Slots
-are counted from a start time that the mailer gives to all schedulers.
+The leader checks the lock immediately before each job, but it can still be paused between the check and the job. Each
+job is due in a slot, a one-second period counted from a start time that the mailer gives to all schedulers.
 
 Process args:
     jobs: The workload, each with `job`, `slot`, `batches` and `recipients`.
@@ -36,6 +39,8 @@ async def main(process: Process) -> None:
 
 
 class Scheduler:
+    """One scheduler's election loop and job execution. `start_ns` is the start time of slot 0."""
+
     def __init__(self, process: Process, store: LeaderStore, mailer: Caller, start_ns: int) -> None:
         self._process = process
         self._store = store
@@ -86,16 +91,16 @@ class Scheduler:
 
     async def lead(self, owner: str, token: int) -> None:
         """Run the outstanding jobs in order. Return when leadership is lost or the last slot has ended."""
-        done = await self._batches_done_before(token)
-        if done is None:
+        sent_batches = await self._load_sent_batches(token)
+        if sent_batches is None:
             return
         for job in self._jobs:
-            missing = set(range(job["batches"])) - done.get(_log_entry(job), set())
+            missing = set(range(job["batches"])) - sent_batches.get(_log_entry(job), set())
             if missing and not await self._run_job(job, missing, owner, token):
                 return
         await asyncio.sleep((self._end_ns - now_ns()) / 1e9)
 
-    async def _batches_done_before(self, token: int) -> dict[str, set[int]] | None:
+    async def _load_sent_batches(self, token: int) -> dict[str, set[int]] | None:
         """Return the batches already sent per job, or None if the token is stale or the job log is unreachable."""
         if self._process.toggle("fence_on_acquire") == "on":
             if (await self._mailer.call("fence", token=token, caller=self._process.name)).status != OK:
@@ -114,7 +119,7 @@ class Scheduler:
             return False
         await self._process.failpoint("sched.after_check_before_execute", job=job["job"], slot=job["slot"])
         for batch in sorted(batches):
-            if not await self._execute(job, batch, token):
+            if not await self._send_batch(job, batch, token):
                 return False
         await self._process.failpoint("sched.after_execute_before_record", job=job["job"], slot=job["slot"])
         try:
@@ -129,7 +134,7 @@ class Scheduler:
         except FaultlineError:
             return False
 
-    async def _execute(self, job: dict[str, Any], batch: int, token: int) -> bool:
+    async def _send_batch(self, job: dict[str, Any], batch: int, token: int) -> bool:
         """Send one batch. Return False if the mailer rejects the fencing token."""
         if batch:
             await asyncio.sleep(self._process.args["batch_ms"] / 1_000)

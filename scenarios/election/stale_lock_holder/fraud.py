@@ -1,6 +1,9 @@
 """A slow fraud check, which widens the window between acquiring a lock and writing under it.
 
-It is the same in both variants.
+Runs as the process `fraud` in the stale-lock-holder incident, in which a paused payment worker charges orders after its
+locks have expired.
+
+This process is the same in both variants.
 
 Process args: `check_ms` (the duration of a check).
 """

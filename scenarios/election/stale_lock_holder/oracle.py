@@ -1,6 +1,11 @@
-"""Oracle: check the payment service's ledger for orders that were charged twice, never charged, or unknown.
+"""Oracle: check the ledger of the payment service (payd) for duplicate, missing and unexpected charges.
 
-Coverage: every order's lock passed from w1 to w2, and w1 sent its charges after its pause.
+Part of the stale-lock-holder incident, in which a paused payment worker charges orders after its locks have expired.
+
+Worker w1 locks every order and is then paused. Worker w2 acquires the expired locks and charges the orders.
+
+Coverage (required for a conclusive run): every order's lock passed from w1 to w2, and w1 sent its charges after its
+pause.
 """
 
 from __future__ import annotations
@@ -42,7 +47,8 @@ def judge(records: Records, params: Params) -> Judgement:
 
 
 def _violations(orders: list[str], charged: list[Line], *, expected_charged: set[str]) -> tuple[Evidence, ...]:
-    count = exactly_once(orders, (line["order"] for line in charged))
+    """Return all violations. An uncharged order is a violation only if it is in `expected_charged`."""
+    tally = exactly_once(orders, (line["order"] for line in charged))
     duplicates = [
         Evidence(
             "duplicate_charge",
@@ -54,7 +60,7 @@ def _violations(orders: list[str], charged: list[Line], *, expected_charged: set
     ]
     missed = [
         Evidence("missed_charge", ("truth.json",), f"{order}: never charged", subjects=(str(order),))
-        for order in count.missing
+        for order in tally.missing
         if order in expected_charged
     ]
     first_charge = {line["order"]: line for line in reversed(charged)}
@@ -65,7 +71,7 @@ def _violations(orders: list[str], charged: list[Line], *, expected_charged: set
             f"{order}: charged but not in the workload",
             subjects=(str(order),),
         )
-        for order in count.strange  # not in the workload
+        for order in tally.strange  # not in the workload
     ]
     return (*duplicates, *missed, *unexpected)
 
@@ -89,14 +95,18 @@ def _orders_reported_charged(records: Records) -> set[str]:
 
 def _orders_with_two_holders(records: Records) -> set[str]:
     """Return the orders whose lock w2 acquired after w1 did and before w1 could release it."""
-    old = {line["order"]: line["mono_ns"] for line in reversed(records.trace(OLD_HOLDER, "lock.acquired"))}
-    new = {line["order"]: line["mono_ns"] for line in reversed(records.trace(NEW_HOLDER, "lock.acquired"))}
+    old_acquired_ns = {line["order"]: line["mono_ns"] for line in reversed(records.trace(OLD_HOLDER, "lock.acquired"))}
+    new_acquired_ns = {line["order"]: line["mono_ns"] for line in reversed(records.trace(NEW_HOLDER, "lock.acquired"))}
     lost = {line["order"] for line in records.trace(OLD_HOLDER, "lock.lost")}
-    return {order for order in old if order in new and new[order] > old[order] and order in lost}
+    return {
+        order
+        for order in old_acquired_ns
+        if order in new_acquired_ns and new_acquired_ns[order] > old_acquired_ns[order] and order in lost
+    }
 
 
 def _pause_metric(records: Records) -> dict[str, int | float]:
-    lengths = [
+    durations_ms = [
         (pause.until_ns - pause.from_ns) / 1e6 for pause in records.pauses(OLD_HOLDER) if pause.until_ns is not None
     ]
-    return {"pause_ms": round(max(lengths), 1)} if lengths else {}
+    return {"pause_ms": round(max(durations_ms), 1)} if durations_ms else {}

@@ -1,5 +1,8 @@
 """A payment worker that charges each order under its own lock, and retries until all orders are charged.
 
+Runs as the processes `w1` and `w2` in the stale-lock-holder incident, in which a paused payment worker charges orders
+after its locks have expired.
+
 For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. No
 check before the charge can protect against a pause that follows it. Broken: the payment service accepts the late
 charge. Fixed: the lock comes from Raft, and the payment service rejects the stale fencing token.
@@ -45,7 +48,7 @@ class Worker:
         self._ttl_ms = round(process.args["ttl_ms"])
         self._poll_s = process.args["poll_ms"] / 1_000
         self._orders: list[dict[str, Any]] = process.args["orders"]
-        self._held = 0
+        self._locks_held = 0
 
     async def run(self) -> None:
         await asyncio.gather(*map(self._retry_until_charged, self._orders))
@@ -69,16 +72,17 @@ class Worker:
             return await self._charge_under_lock(order, owner, token)
         finally:
             released = await self._lock.release(name, owner)
-            self._held -= 1
+            self._locks_held -= 1
             self._process.trace("lock.released" if released else "lock.lost", order=name, token=token)
 
     def _record_acquired(self, name: str, token: int) -> None:
-        self._held += 1
+        self._locks_held += 1
         self._process.trace("lock.acquired", order=name, token=token)
-        if self._held == len(self._orders):
+        if self._locks_held == len(self._orders):
             self._process.trace("worker.holds_all")
 
     async def _charge_under_lock(self, order: dict[str, Any], owner: str, token: int) -> bool:
+        """Check and charge an order whose lock this worker has acquired. Return True if the order is now charged."""
         name = order["id"]
         if (await self._payd.call_until_answered("status", order=name)).body["charged"]:
             return True
@@ -110,13 +114,13 @@ class Worker:
         if self._process.args["watchdog"] != "on":
             yield
             return
-        watchdog = self._process.tasks.create_task(self._extend(name, owner))
+        watchdog = self._process.tasks.create_task(self._renew_periodically(name, owner))
         try:
             yield
         finally:
             watchdog.cancel()
 
-    async def _extend(self, name: str, owner: str) -> None:
+    async def _renew_periodically(self, name: str, owner: str) -> None:
         while True:
             await asyncio.sleep(self._ttl_ms / 3_000)
             if not await self._lock.extend(name, owner, self._ttl_ms):

@@ -1,4 +1,12 @@
-"""Workload (ten orders) and metamorphic cases: only fencing helps, not a longer TTL, a better lock or a recheck."""
+"""The workload and the metamorphic test cases of the stale-lock-holder incident.
+
+In this incident, a paused payment worker charges orders after its locks have expired.
+
+Workload: ten orders.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases show that only fencing
+helps, not a longer TTL, a better lock or a recheck.
+"""
 
 from __future__ import annotations
 
@@ -8,16 +16,15 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 ORDERS = 10
-_FIRST = 1_001
+_FIRST_ORDER_NUMBER = 1_001
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return orders with random amounts in cents."""
-    return [{"id": f"order-{_FIRST + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDERS)]
+    return [{"id": f"order-{_FIRST_ORDER_NUMBER + i}", "cents": rng.randrange(100, 100_000)} for i in range(ORDERS)]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="fencing alone",

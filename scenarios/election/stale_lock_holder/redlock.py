@@ -1,5 +1,7 @@
 """Redlock: a lock that is held by setting the same value on a majority of independent Redis servers.
 
+Part of the stale-lock-holder incident, in which a paused payment worker charges orders after its locks have expired.
+
 Invariants:
 - The lock is acquired only if a majority granted it and some of its TTL remains after allowing for clock drift.
 - It provides no fencing token, because the servers' counters are independent. A resource therefore cannot reject a
@@ -24,10 +26,10 @@ from scenarios.kit.redis_lock import RedisLock
 from scenarios.lines import now_ns
 
 NO_TOKEN = 0
-_DRIFT_SHARE = 0.01
+_DRIFT_FRACTION = 0.01
 _DRIFT_MS = 2
 TIMEOUT_S = 0.5
-_TIMEOUT_SHARE = 0.25  # of the lock TTL
+_TIMEOUT_FRACTION = 0.25  # of the lock TTL
 T = TypeVar("T")
 
 
@@ -58,7 +60,7 @@ class Redlock:
     async def acquire(self, name: str, owner: str, ttl_ms: int) -> int | None:
         start_ns = now_ns()
         tokens = await self._call_all(lambda server: server.acquire(name, owner, ttl_ms), ttl_ms)
-        validity_ms = ttl_ms - (now_ns() - start_ns) / 1e6 - ttl_ms * _DRIFT_SHARE - _DRIFT_MS
+        validity_ms = ttl_ms - (now_ns() - start_ns) / 1e6 - ttl_ms * _DRIFT_FRACTION - _DRIFT_MS
         if sum(token is not None for token in tokens) >= self._majority and validity_ms > 0:
             return NO_TOKEN
         await self.release(name, owner)
@@ -81,7 +83,7 @@ class Redlock:
 
     async def _call_all(self, call: Callable[[RedisLock], Awaitable[T]], ttl_ms: float = math.inf) -> list[T | None]:
         """Call all servers concurrently. The result is None for a server that fails or times out."""
-        timeout_s = min(TIMEOUT_S, ttl_ms * _TIMEOUT_SHARE / 1_000)
+        timeout_s = min(TIMEOUT_S, ttl_ms * _TIMEOUT_FRACTION / 1_000)
 
         async def call_one(server: RedisLock) -> T | None:
             try:

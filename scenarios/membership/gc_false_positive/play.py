@@ -1,4 +1,12 @@
-"""Workload (2,700 keys, each written once) and metamorphic cases that vary the detector and the action it triggers."""
+"""The workload and the metamorphic test cases of the gc-false-positive incident.
+
+In this incident, a Cassandra-style store mistakes a GC pause for a crash and removes the node.
+
+Workload: 2,700 keys, each written once.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the detector and the
+action it triggers.
+"""
 
 from __future__ import annotations
 
@@ -18,17 +26,16 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     tokens = even_tokens([f"n{i}" for i in range(1, NODES + 1)])
     placement = Placement({node: Member(1, MemberStatus.NORMAL, "dc1", node, tokens[node]) for node in tokens}, {"": 1})
     first = rng.randrange(1_000_000)
-    owned: dict[str, list[str]] = {node: [] for node in tokens}
+    keys_by_owner: dict[str, list[str]] = {node: [] for node in tokens}
     number = first
-    while any(len(keys) < KEYS // NODES for keys in owned.values()):
+    while any(len(keys) < KEYS // NODES for keys in keys_by_owner.values()):
         key = f"k{number}"
-        owned[placement.of(key).natural[0]].append(key)
+        keys_by_owner[placement.of(key).natural[0]].append(key)
         number += 1
-    return [{"key": owned[node][index]} for index in range(KEYS // NODES) for node in tokens]
+    return [{"key": keys_by_owner[node][index]} for index in range(KEYS // NODES) for node in tokens]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="same timeout, mark down only",

@@ -1,5 +1,8 @@
 """A client of the ring store that writes each key once, directly to its owner, at a steady pace.
 
+Runs as the processes `w1` and `w2` in the gc-false-positive incident, in which a Cassandra-style store mistakes a GC
+pause for a crash and removes the node.
+
 The client is the same in both variants. In the broken one, the cluster removes a node after a fixed timeout; in the
 fixed one, it uses a phi accrual detector and only marks the node down.
 
@@ -39,6 +42,8 @@ async def main(process: Process) -> None:
 
 
 class Writer:
+    """Writes keys to the store and records each outcome in the history."""
+
     def __init__(self, process: Process, store: Store) -> None:
         self._process = process
         self._store = store

@@ -1,8 +1,15 @@
-"""Oracle: compare the two datacenters' disks at the end of the run.
+"""Oracle: compare the data on the two datacenters' disks at the end of the run.
 
-Violation: the newest value of a key differs between the datacenters.
+Part of the local-quorum-divergence incident, in which two datacenters stay diverged after a partition heals.
 
-Coverage: the partition was injected and healed, and each side was sent writes to most of its keys during it.
+The auditor process dumps each node's rows as one "held" ledger record. Keys that were written in the last four seconds
+before the dump are not compared, because repair may not have reached them yet. If there are any, the run counts as
+unfinished.
+
+Violation: the newest value of a key differs between the datacenters. The stored name of this rule is "apart".
+
+Coverage (required for a conclusive run): the partition was injected and healed, and each side was sent writes to most
+of its keys during it.
 """
 
 from __future__ import annotations
@@ -12,33 +19,38 @@ from collections.abc import Mapping
 from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records, read_from_ns
 
 WRITERS = ("weu", "wus")
-SIDES = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
-WRITTEN_MIN = 140  # of each side's 150 keys
-ALARM_WITHIN_MS = 4_000
-LATE_MS = 4_000  # time allowed for a repair round after the heal or after a write
+DATACENTERS = {"eu": ("db1", "db2", "db3"), "us": ("db4", "db5", "db6")}
+MIN_KEYS_WRITTEN = 140  # of each side's 150 keys
+ALARM_DEADLINE_MS = 4_000
+REPAIR_GRACE_MS = 4_000  # time allowed for a repair round after the heal or after a write
 
-Newest = Mapping[str, tuple[int, str | None]]
+CellsByKey = Mapping[str, tuple[int, str | None]]  # key -> (timestamp, value)
 
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that both datacenters ended with the same value for every key that was not written recently."""
-    disks = [line for line in records.ledger("auditor") if line["kind"] == "held"]
-    disk_by_node = {line["node"]: line for line in disks}
+    dumps = [line for line in records.ledger("auditor") if line["kind"] == "held"]
+    dump_by_node = {line["node"]: line for line in dumps}
+    # The start ("landed") and end of the spec's partition. Manually injected faults are ignored.
     partitions = (line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND)
     partition_ns = [line["mono_ns"] for line in partitions if line["phase"] in ("landed", "ended")]
     started_ns = healed_ns = 0
     if len(partition_ns) == 2:
         started_ns, healed_ns = partition_ns
     histories = {writer: records.history(writer) for writer in WRITERS}
-    written = {writer: len(_keys_written(history, started_ns, healed_ns)) for writer, history in histories.items()}
+    written_key_counts = {
+        writer: len(_keys_written(history, started_ns, healed_ns)) for writer, history in histories.items()
+    }
     rejected = sum(line["f"] == "put" and line["type"] == "fail" for history in histories.values() for line in history)
     coverage = {
         "the datacenters were partitioned and then reconnected": healed_ns > started_ns > 0,
-        f"each side was sent writes to at least {WRITTEN_MIN} keys during the partition": min(written.values())
-        >= WRITTEN_MIN,
+        f"each side was sent writes to at least {MIN_KEYS_WRITTEN} keys during the partition": min(
+            written_key_counts.values()
+        )
+        >= MIN_KEYS_WRITTEN,
     }
-    all_dumped = sorted(line["node"] for line in disks) == [node for nodes in SIDES.values() for node in nodes]
-    settled_ns = read_from_ns(disks) - LATE_MS * params.scale * 1e6
+    all_dumped = sorted(line["node"] for line in dumps) == [node for nodes in DATACENTERS.values() for node in nodes]
+    settled_ns = read_from_ns(dumps) - REPAIR_GRACE_MS * params.scale * 1e6
     recently_written = {
         line["value"]["key"]
         for history in histories.values()
@@ -46,12 +58,15 @@ def judge(records: Records, params: Params) -> Judgement:
         if _is_put(line) and line["time"] > settled_ns
     }
     finished = {"every disk was read once at the end": all_dumped and not recently_written}
-    sides = {dc: _newest([disk_by_node[node] for node in nodes if node in disk_by_node]) for dc, nodes in SIDES.items()}
-    keys = sorted((sides["eu"].keys() | sides["us"].keys()) - recently_written) if all_dumped else []
-    diverged = [key for key in keys if sides["eu"].get(key) != sides["us"].get(key)]
-    evidence = tuple(_evidence(key, sides, disk_by_node) for key in diverged)
-    alarm_ms = _alarm_ms(records, healed_ns)
-    inconsistent_reads = _count_inconsistent_reads(histories, healed_ns + LATE_MS * params.scale * 1e6)
+    cells_by_dc = {
+        dc: _newest_cells([dump_by_node[node] for node in nodes if node in dump_by_node])
+        for dc, nodes in DATACENTERS.items()
+    }
+    keys = sorted((cells_by_dc["eu"].keys() | cells_by_dc["us"].keys()) - recently_written) if all_dumped else []
+    diverged = [key for key in keys if cells_by_dc["eu"].get(key) != cells_by_dc["us"].get(key)]
+    violations = tuple(_divergence_evidence(key, cells_by_dc, dump_by_node) for key in diverged)
+    alarm_ms = _alarm_delay_ms(records, healed_ns)
+    inconsistent_reads = _count_inconsistent_reads(histories, healed_ns + REPAIR_GRACE_MS * params.scale * 1e6)
     metrics = {
         "keys_apart": len(diverged),
         "refused": rejected,
@@ -61,9 +76,9 @@ def judge(records: Records, params: Params) -> Judgement:
     fix_checks = {}
     if params.toggles["inconsistency_metric"] == "on":
         fix_checks["the inconsistency metric reported the divergence within 4 s"] = (
-            0 <= alarm_ms <= ALARM_WITHIN_MS * params.scale
+            0 <= alarm_ms <= ALARM_DEADLINE_MS * params.scale
         )
-    return Judgement(evidence, coverage, metrics, cured=fix_checks, finished=finished)
+    return Judgement(violations, coverage, metrics, cured=fix_checks, finished=finished)
 
 
 def _keys_written(history: list[Line], started_ns: int, healed_ns: int) -> set[str]:
@@ -75,37 +90,40 @@ def _is_put(line: Line) -> bool:
     return bool(line["f"] == "put" and line["type"] == "invoke")
 
 
-def _newest(disks: list[Line]) -> Newest:
+def _newest_cells(dumps: list[Line]) -> CellsByKey:
     """Return the newest cell of each key on any of the given disks."""
     newest: dict[str, tuple[int, str | None]] = {}
-    for disk in disks:
-        for key, _, stamp, value in disk["cells"]:
+    for dump in dumps:
+        for key, _, stamp, value in dump["cells"]:
             if key not in newest or (stamp, value or "") > (newest[key][0], newest[key][1] or ""):
                 newest[key] = stamp, value
     return newest
 
 
-def _evidence(key: str, sides: Mapping[str, Newest], disk_by_node: Mapping[str, Line]) -> Evidence:
-    values = {dc: side.get(key, (0, None))[1] for dc, side in sides.items()}
-    where = tuple(disk_by_node[nodes[0]].where for nodes in SIDES.values() if nodes[0] in disk_by_node)
+def _divergence_evidence(key: str, cells_by_dc: Mapping[str, CellsByKey], dump_by_node: Mapping[str, Line]) -> Evidence:
+    values = {dc: cells.get(key, (0, None))[1] for dc, cells in cells_by_dc.items()}
+    where = tuple(dump_by_node[nodes[0]].where for nodes in DATACENTERS.values() if nodes[0] in dump_by_node)
     return Evidence(
         "apart", where, f"{key}: {', '.join(f'{value} in {dc}' for dc, value in values.items())}", subjects=(key,)
     )
 
 
-def _alarm_ms(records: Records, healed_ns: int) -> int:
+def _alarm_delay_ms(records: Records, healed_ns: int) -> int:
     """Return the time from the heal to the first mismatch that a node reported, or -1 if none did."""
     reported_ns = [
-        line["mono_ns"] for nodes in SIDES.values() for node in nodes for line in records.trace(node, "store.mismatch")
+        line["mono_ns"]
+        for nodes in DATACENTERS.values()
+        for node in nodes
+        for line in records.trace(node, "store.mismatch")
     ]
     return min((round((time_ns - healed_ns) / 1e6) for time_ns in reported_ns if time_ns >= healed_ns > 0), default=-1)
 
 
-def _count_inconsistent_reads(histories: Mapping[str, list[Line]], since: float) -> int:
-    """Count the keys for which reads after `since` returned different values."""
-    seen: dict[str, set[str | None]] = {}
+def _count_inconsistent_reads(histories: Mapping[str, list[Line]], since_ns: float) -> int:
+    """Count the keys for which reads after `since_ns` returned different values."""
+    values_by_key: dict[str, set[str | None]] = {}
     for history in histories.values():
         for line in history:
-            if line["f"] == "get" and line["type"] == "ok" and line["time"] > since:
-                seen.setdefault(line["value"]["key"], set()).add(line["value"]["value"])
-    return sum(len(values) > 1 for values in seen.values())
+            if line["f"] == "get" and line["type"] == "ok" and line["time"] > since_ns:
+                values_by_key.setdefault(line["value"]["key"], set()).add(line["value"]["value"])
+    return sum(len(values) > 1 for values in values_by_key.values())

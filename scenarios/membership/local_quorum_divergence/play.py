@@ -1,4 +1,12 @@
-"""Workload (200 keys, half written in both datacenters) and metamorphic cases that vary hints, repair and quorums."""
+"""The workload and the metamorphic test cases of the local-quorum-divergence incident.
+
+In this incident, two datacenters stay diverged after a partition heals.
+
+Workload: 200 keys, half written in both datacenters.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary hints, repair and
+quorums.
+"""
 
 from __future__ import annotations
 
@@ -7,20 +15,19 @@ from typing import Any
 
 from scenarios.model import Metamorphic
 
-SHARED = 100
-OWN = 50
+SHARED_KEYS = 100
+KEYS_PER_DATACENTER = 50
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return 100 shared keys and 50 keys for each datacenter, shuffled."""
-    keys = [{"key": f"shared-{i}", "dcs": ["eu", "us"]} for i in range(SHARED)]
-    keys += [{"key": f"{dc}-{i}", "dcs": [dc]} for dc in ("eu", "us") for i in range(OWN)]
+    keys = [{"key": f"shared-{i}", "dcs": ["eu", "us"]} for i in range(SHARED_KEYS)]
+    keys += [{"key": f"{dc}-{i}", "dcs": [dc]} for dc in ("eu", "us") for i in range(KEYS_PER_DATACENTER)]
     rng.shuffle(keys)
     return keys
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="hint window longer than the partition",

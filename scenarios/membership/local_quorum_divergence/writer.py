@@ -1,5 +1,8 @@
 """One datacenter's application: it writes its keys in rotation and reads the keys that both datacenters write.
 
+Runs as the processes `weu` and `wus` in the local-quorum-divergence incident, in which two datacenters stay diverged
+after a partition heals.
+
 Both datacenters read each shared key at the same time. Requests are sent on schedule without waiting for earlier
 responses, so that every key is written during the partition.
 
@@ -35,12 +38,14 @@ async def main(process: Process) -> None:
 
 
 class Application:
+    """Sends one datacenter's writes and reads on schedule, and records them in the history."""
+
     def __init__(self, process: Process, store: Store) -> None:
         self._process = process
         self._store = store
         self._dc: str = process.args["dc"]
         self._keys: list[str] = [item["key"] for item in process.args["keys"] if self._dc in item["dcs"]]
-        self._shared: list[str] = [item["key"] for item in process.args["keys"] if len(item["dcs"]) > 1]
+        self._shared_keys: list[str] = [item["key"] for item in process.args["keys"] if len(item["dcs"]) > 1]
         self._nodes = cycle(process.args["nodes"])
         self._timeout_ms: float = process.args["timeout_ms"]
 
@@ -53,7 +58,7 @@ class Application:
     async def read(self, tasks: asyncio.TaskGroup, start_s: float) -> None:
         args = self._process.args
         for number, key in zip(
-            range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared), strict=False
+            range(1, int(args["reads_until_ms"] / args["read_every_ms"])), cycle(self._shared_keys), strict=False
         ):
             tasks.create_task(self._get(key))
             await _sleep_until(start_s + number * args["read_every_ms"] / 1_000)

@@ -1,4 +1,12 @@
-"""Workload (500 rows, one probe key per token range) and metamorphic cases that vary seed discovery at startup."""
+"""The workload and the metamorphic test cases of the seed-bootstrap incident.
+
+In this incident, a Cassandra-style store cannot restart while its only seed node is down.
+
+Workload: 500 rows, one probe key per token range.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary seed discovery at
+startup.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +36,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return rows
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="a seed in each rack, started last",

@@ -1,5 +1,8 @@
 """A client that fills the store and then probes one key in each token range to measure availability.
 
+Runs as the process `prober` in the seed-bootstrap incident, in which a Cassandra-style store cannot restart while its
+only seed node is down.
+
 The client is the same in both variants. In the broken one, the cluster has a single seed, which starts last; in the
 fixed one, each rack has a seed, and seeds start first.
 
@@ -24,7 +27,7 @@ from scenarios.kit.store import Store
 
 BACKEND = "db"
 FILL_CONCURRENCY = 25
-SERVED_ROUNDS = 8
+HEALTHY_ROUNDS_TO_STOP = 8
 
 
 async def main(process: Process) -> None:
@@ -36,12 +39,14 @@ async def main(process: Process) -> None:
 
 
 class Prober:
+    """Writes the initial rows, then probes the store and records every probe in the history."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
         self._store = Store(process, BACKEND)
         self._rows: list[dict[str, Any]] = process.args["rows"]
         self._timeout_ms: float = process.args["timeout_ms"]
-        self._served_rounds = 0
+        self._healthy_rounds = 0
 
     async def fill(self) -> None:
         """Write every row to all of its replicas."""
@@ -75,25 +80,25 @@ class Prober:
         args = self._process.args
         loop = asyncio.get_running_loop()
         start_s = loop.time()
-        probed = [row for row in self._rows if row["range"] is not None]
+        probe_rows = [row for row in self._rows if row["range"] is not None]
         number = 0
         async with asyncio.TaskGroup() as probing:
             while (elapsed_ms := (loop.time() - start_s) * 1_000) < args["at_most_ms"]:
-                if elapsed_ms >= args["at_least_ms"] and self._served_rounds >= SERVED_ROUNDS:
+                if elapsed_ms >= args["at_least_ms"] and self._healthy_rounds >= HEALTHY_ROUNDS_TO_STOP:
                     return
-                probing.create_task(self._probe_round(number, probed))
+                probing.create_task(self._probe_round(number, probe_rows))
                 number += 1
                 await asyncio.sleep(max(0.0, start_s + number * args["every_ms"] / 1_000 - loop.time()))
 
-    async def _probe_round(self, number: int, probed: list[dict[str, Any]]) -> None:
+    async def _probe_round(self, number: int, probe_rows: list[dict[str, Any]]) -> None:
         """Probe every range once, spreading the probes over the nodes that respond."""
         history = self._process.history
         indexes = [
-            history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probed
+            history.invoke("probe", {"round": number, "range": row["range"], "key": row["key"]}) for row in probe_rows
         ]
         nodes = await self._store.answering(self._timeout_ms / 2)
         if nodes:
-            ranges = enumerate(zip(indexes, probed, strict=True))
+            ranges = enumerate(zip(indexes, probe_rows, strict=True))
             served = await asyncio.gather(
                 *(self._probe_key(index, row["key"], nodes[(number + i) % len(nodes)]) for i, (index, row) in ranges)
             )
@@ -102,7 +107,7 @@ class Prober:
             for index in indexes:
                 history.fail(index, "probe", {"error": "no node available"})
         self._process.trace("served", ranges=sum(served))
-        self._served_rounds = self._served_rounds + 1 if all(served) else 0
+        self._healthy_rounds = self._healthy_rounds + 1 if all(served) else 0
 
     async def _probe_key(self, index: int, key: str, node: str) -> bool:
         """Read a row and write another column of it, both at QUORUM. Return whether both succeeded."""

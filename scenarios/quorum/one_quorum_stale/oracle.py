@@ -1,8 +1,14 @@
-"""Oracle: compare the cart versions that customers read with the versions acknowledged to the shop.
+"""Oracle: compare the cart versions that customers read with the versions that the store acknowledged to the shop.
+
+Part of the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written at consistency level
+ONE.
+
+The shop saves version 1 of every cart to a healthy cluster, and version 2 while the coordinator (db1) is isolated.
 
 Violation: a read returns an older version than one that was acknowledged before the read began.
 
-Coverage: carts were written while the coordinator could reach no other replica, and read while it was paused.
+Coverage (required for a conclusive run): carts were written while the coordinator could reach no other replica, and
+read while it was paused.
 """
 
 from __future__ import annotations
@@ -14,7 +20,7 @@ from scenarios.records import HAND, Evidence, Judgement, Line, Params, Records
 SHOP = "shop"
 CUSTOMERS = "visitors"
 COORDINATOR = "db1"
-THIRD = "db3"  # the replica that is down during the second round of writes
+CRASHED_REPLICA = "db3"  # the replica that is down during the second round of writes
 ISOLATED_WRITES_MIN = 40
 READS_MIN = 60
 
@@ -27,7 +33,7 @@ def judge(records: Records, params: Params) -> Judgement:
     completed = [line for line in reads if line["type"] == "ok"]
     stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, saves)]
     isolated_writes = sum(
-        _saved_by_one_replica(records, line)
+        _began_while_isolated(records, line)
         for line in saves
         if line["type"] == "invoke" and line["value"]["version"] == 2
     )
@@ -38,8 +44,10 @@ def judge(records: Records, params: Params) -> Judgement:
         ),
         f"at least {READS_MIN} carts were requested while the coordinator was paused": len(paused_reads) >= READS_MIN,
     }
-    requests = sum(line["type"] == "invoke" for line in reads)
-    finished = {"every cart was requested exactly once": requests == len(invoked) == len(records.truth()["workload"])}
+    request_count = sum(line["type"] == "invoke" for line in reads)
+    finished = {
+        "every cart was requested exactly once": request_count == len(invoked) == len(records.truth()["workload"])
+    }
     saved = [line for line in saves if line["type"] == "ok" and line["value"]["version"] == 2]
     metrics: dict[str, int | float] = {
         "saved": len(saved),
@@ -54,12 +62,12 @@ def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[E
     """Yield a violation if a read missed a write acknowledged before it began. Concurrent writes may be missed."""
     cart = completed["value"]["cart"]
     version_read = completed["value"]["version"]
-    before = [
+    acked_before_read = [
         line
         for line in saves
         if line["type"] == "ok" and line["value"]["cart"] == cart and line["time"] < invoked["time"]
     ]
-    newest = max(before, key=lambda line: line["value"]["version"], default=None)
+    newest = max(acked_before_read, key=lambda line: line["value"]["version"], default=None)
     if newest is not None and version_read < newest["value"]["version"]:
         acks = ", ".join(newest["value"]["acks"])
         responders = ", ".join(completed["value"]["responders"])
@@ -70,13 +78,13 @@ def _stale_read(invoked: Line, completed: Line, saves: list[Line]) -> Iterator[E
         yield Evidence("stale", (newest.where, invoked.where, completed.where), text, subjects=(cart,))
 
 
-def _saved_by_one_replica(records: Records, save: Line) -> bool:
+def _began_while_isolated(records: Records, save: Line) -> bool:
     """Return whether a write began while the coordinator was partitioned and the third replica was down."""
     partitions = [line for line in records.faults() if line["do"] == "cut" and line["on"] != HAND]
-    landed = [line["mono_ns"] for line in partitions if line["phase"] == "landed"]
-    ended = [line["mono_ns"] for line in partitions if line["phase"] == "ended"]
-    partitioned = bool(landed) and landed[0] <= save["time"] < min(ended, default=save["time"] + 1)
-    return partitioned and not records.lives(THIRD, save["time"])
+    starts_ns = [line["mono_ns"] for line in partitions if line["phase"] == "landed"]
+    ends_ns = [line["mono_ns"] for line in partitions if line["phase"] == "ended"]
+    partitioned = bool(starts_ns) and starts_ns[0] <= save["time"] < min(ends_ns, default=save["time"] + 1)
+    return partitioned and not records.lives(CRASHED_REPLICA, save["time"])
 
 
 def _coordinator_was_paused(records: Records, at_ns: int) -> bool:

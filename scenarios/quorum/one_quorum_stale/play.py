@@ -1,4 +1,12 @@
-"""Workload (90 carts, each written twice and read once) and metamorphic cases that vary W, R, hints and repair."""
+"""The workload and the metamorphic test cases of the one-quorum-stale incident.
+
+In this incident, QUORUM reads miss shopping carts that were written at consistency level ONE.
+
+Workload: 90 carts, each written twice and read once.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary W, R, hints and
+repair.
+"""
 
 from __future__ import annotations
 
@@ -16,8 +24,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"cart": name} for name in names]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="write ONE, read ALL",

@@ -1,5 +1,8 @@
 """Customers who each read their cart once, through the healthy replicas in rotation.
 
+Runs as the process `visitors` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were
+written at consistency level ONE.
+
 Both variants read at QUORUM. A failed read is retried until a deadline; an unavailable cart does not count as stale.
 
 Process args:
@@ -27,6 +30,8 @@ async def main(process: Process) -> None:
 
 
 class Customers:
+    """Reads every cart on schedule and records the version in the history."""
+
     def __init__(self, process: Process, store: Store) -> None:
         self._process = process
         self._store = store
@@ -37,13 +42,13 @@ class Customers:
         args = self._process.args
         loop = asyncio.get_running_loop()
         start_s = loop.time()
-        async with asyncio.TaskGroup() as opening:
+        async with asyncio.TaskGroup() as reads:
             for number, cart in enumerate(args["carts"]):
                 await asyncio.sleep(
                     max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                 )
                 node = self._nodes[number % len(self._nodes)]
-                opening.create_task(self._read_cart(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
+                reads.create_task(self._read_cart(node, cart["cart"], loop.time() + args["patience_ms"] / 1_000))
 
     async def _read_cart(self, node: str, cart: str, deadline_s: float) -> None:
         history = self._process.history

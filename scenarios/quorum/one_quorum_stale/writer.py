@@ -1,5 +1,8 @@
 """A shop that saves each cart twice: first to a healthy cluster, then with one replica down and one unreachable.
 
+Runs as the process `shop` in the one-quorum-stale incident, in which QUORUM reads miss shopping carts that were written
+at consistency level ONE.
+
 The first save uses consistency level ALL. The second uses ONE in the broken variant and QUORUM in the fixed one. A save
 is retried with the same timestamp, and is reported as successful only once the store acknowledges it.
 
@@ -28,6 +31,8 @@ async def main(process: Process) -> None:
 
 
 class Shop:
+    """Saves both versions of every cart and records the acknowledgments in the history."""
+
     def __init__(self, process: Process, store: Store) -> None:
         self._process = process
         self._store = store
@@ -39,14 +44,14 @@ class Shop:
         loop = asyncio.get_running_loop()
         start_s = loop.time()
         try:
-            async with asyncio.timeout_at(start_s + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saving:
+            async with asyncio.timeout_at(start_s + args["patience_ms"] / 1_000), asyncio.TaskGroup() as saves:
                 for cart in args["carts"]:
                     await self._save(cart["cart"], 1)
                 for number, cart in enumerate(args["carts"]):
                     await asyncio.sleep(
                         max(0.0, start_s + (args["from_ms"] + number * args["every_ms"]) / 1_000 - loop.time())
                     )
-                    saving.create_task(self._save(cart["cart"], 2))
+                    saves.create_task(self._save(cart["cart"], 2))
         except TimeoutError:
             self._process.trace("shop.gave_up")
 

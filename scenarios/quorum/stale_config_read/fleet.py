@@ -1,11 +1,14 @@
 """Services that start one after another and read their configuration once, each on its own connection.
 
+Runs as the process `fleet` in the stale-config-read incident, in which a partitioned member of an etcd-style store
+serves outdated configuration.
+
 A service first tries the member in its own rack. Broken: it uses a serializable read, which a partitioned member serves
 from stale state. Fixed: it uses a linearizable read. With `read=at_least_told`, a service that was deployed with a
 minimum version rejects older ones.
 
 Process args:
-    services: The workload.
+    services: The workload, each with `service`, `member` (the member in its rack) and `told` (its minimum version).
     from_ms, every_ms: The time of the first start and the interval between starts.
     timeout_ms: The read timeout.
 """
@@ -21,8 +24,8 @@ from scenarios.kit.kv import open_kv
 from scenarios.kit.process import Process
 from scenarios.quorum.stale_config_read.admin import BACKEND, KEY
 
-MODES = {"serializable": SERIALIZABLE, "at_least_told": SERIALIZABLE, "lease": LEASE, "linearizable": LINEARIZABLE}
-MEMBERS = 5
+READ_MODES = {"serializable": SERIALIZABLE, "at_least_told": SERIALIZABLE, "lease": LEASE, "linearizable": LINEARIZABLE}
+MEMBER_COUNT = 5
 _RETRY_S = 0.05
 
 
@@ -33,15 +36,17 @@ async def main(process: Process) -> None:
     await process.go()
     loop = asyncio.get_running_loop()
     start_s = loop.time()
-    async with asyncio.TaskGroup() as starting:
+    async with asyncio.TaskGroup() as startups:
         for number, service in enumerate(process.args["services"]):
             await asyncio.sleep(
                 max(0.0, start_s + (process.args["from_ms"] + number * process.args["every_ms"]) / 1_000 - loop.time())
             )
-            starting.create_task(fleet.start(service))
+            startups.create_task(fleet.start(service))
 
 
 class Fleet:
+    """Starts the services and records the configuration version that each one reads."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
 
@@ -50,13 +55,13 @@ class Fleet:
         process = self._process
         read_mode = process.toggle("read")
         endpoints = process.toggle("asks")
-        member_count = MEMBERS if endpoints == "nearest" else MEMBERS - 1
+        member_count = MEMBER_COUNT if endpoints == "nearest" else MEMBER_COUNT - 1
         first = (service["member"] - 1) % member_count + 1
         min_version = service["told"] if read_mode == "at_least_told" else 0
         details = {"service": service["service"], "asks": f"{BACKEND}{first}"}
         index = process.history.invoke("get", {**details, "rack": service["member"], "told": min_version})
         try:
-            entry = await self._read(first, member_count, MODES[read_mode], min_version)
+            entry = await self._read(first, member_count, READ_MODES[read_mode], min_version)
         except Refused as error:
             process.history.fail(index, "get", {**details, "error": str(error)})
         else:

@@ -1,9 +1,14 @@
-"""Oracle: compare the configuration versions that services read with the versions acknowledged to the operator.
+"""Oracle: compare the configuration versions that starting services read with the versions that the operator wrote.
+
+Part of the stale-config-read incident, in which a partitioned member of an etcd-style store serves outdated
+configuration.
+
+In a service's history record, `asks` is the store member that it contacted first. The member kv5 is in rack 5.
 
 Violation: a service reads an older version than one that was committed before the read began.
 
-Coverage: version 2 was committed while kv5 was partitioned, the leader then crashed, and at least 20 services in kv5's
-rack started after the commit and during the partition.
+Coverage (required for a conclusive run): version 2 was committed while kv5 was partitioned, the leader then crashed,
+and at least 20 services in kv5's rack started after the commit and during the partition.
 """
 
 from __future__ import annotations
@@ -17,39 +22,39 @@ SERVICES_MIN = 20
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that no service started with a stale configuration."""
-    changes = [line for line in records.history("admin") if line["type"] == "ok"]
+    config_writes = [line for line in records.history("admin") if line["type"] == "ok"]
     starts = records.history("fleet")
     invoked = {line["index"]: line for line in starts if line["type"] == "invoke"}
     completed = [line for line in starts if line["type"] == "ok"]
-    stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, changes)]
-    committed_ns = max((line["time"] for line in changes if line["value"]["version"] == 2), default=0)
-    partition = _fault_interval(records, "cut")
-    killed = _fault_interval(records, "kill")
-    late = [
+    stale = [evidence for line in completed for evidence in _stale_read(invoked[line["index"]], line, config_writes)]
+    committed_ns = max((line["time"] for line in config_writes if line["value"]["version"] == 2), default=0)
+    partitioned_ns, healed_ns = _fault_interval(records, "cut")
+    killed_ns, _ = _fault_interval(records, "kill")
+    exposed_starts = [
         line
         for line in invoked.values()
-        if line["value"]["rack"] == 5 and partition[0] < committed_ns < line["time"] < partition[1]
+        if line["value"]["rack"] == 5 and partitioned_ns < committed_ns < line["time"] < healed_ns
     ]
     coverage = {
-        "version 2 was committed while a member was partitioned": partition[0] < committed_ns < partition[1],
-        "the leader crashed after that commit": committed_ns < killed[0],
-        f"at least {SERVICES_MIN} services in that member's rack started during the partition": len(late)
+        "version 2 was committed while a member was partitioned": partitioned_ns < committed_ns < healed_ns,
+        "the leader crashed after that commit": committed_ns < killed_ns,
+        f"at least {SERVICES_MIN} services in that member's rack started during the partition": len(exposed_starts)
         >= SERVICES_MIN,
     }
-    waits_ms = sorted((line["time"] - invoked[line["index"]]["time"]) / 1e6 for line in completed)
+    latencies_ms = sorted((line["time"] - invoked[line["index"]]["time"]) / 1e6 for line in completed)
     metrics = {
         "started": len(completed),
         "failed": len(invoked) - len(completed),
-        "slowest_start_ms": round(waits_ms[-1]) if waits_ms else 0,
+        "slowest_start_ms": round(latencies_ms[-1]) if latencies_ms else 0,
     }
     finished = {"every service started": len(completed) == len(records.truth()["workload"])}
     return Judgement(tuple(stale), coverage, {**metrics}, finished=finished)
 
 
-def _stale_read(invoked: Line, completed: Line, changes: list[Line]) -> Iterator[Evidence]:
+def _stale_read(invoked: Line, completed: Line, config_writes: list[Line]) -> Iterator[Evidence]:
     """Yield a violation if a read missed a version that was committed before it began."""
     newest = max(
-        (line for line in changes if line["time"] < invoked["time"]),
+        (line for line in config_writes if line["time"] < invoked["time"]),
         key=lambda line: line["value"]["version"],
         default=None,
     )
@@ -70,5 +75,5 @@ def _stale_read(invoked: Line, completed: Line, changes: list[Line]) -> Iterator
 def _fault_interval(records: Records, fault_kind: str) -> tuple[int, float]:
     """Return the start and end times of one of the incident spec's faults."""
     lines = [line for line in records.faults() if line["do"] == fault_kind and line["on"] != HAND]
-    landed = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
-    return landed, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)
+    start_ns = min((line["mono_ns"] for line in lines if line["phase"] == "landed"), default=0)
+    return start_ns, max((line["mono_ns"] for line in lines if line["phase"] == "ended"), default=0.0)

@@ -1,4 +1,11 @@
-"""Workload (50 services, 20 in the partitioned member's rack) and metamorphic cases that vary the read mode."""
+"""The workload and the metamorphic test cases of the stale-config-read incident.
+
+In this incident, a partitioned member of an etcd-style store serves outdated configuration.
+
+Workload: 50 services, 20 in the partitioned member's rack.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the read mode.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +31,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"service": f"svc-{number:02d}", **service} for number, service in enumerate(services, 1)]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="lease reads on the leader",

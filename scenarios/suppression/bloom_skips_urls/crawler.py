@@ -1,4 +1,7 @@
-"""A web crawler: it visits hub pages, checks their links against the Bloom filter, and fetches the new ones.
+"""A web crawler: it visits hubs (index pages), checks their links against the Bloom filter, and fetches the new ones.
+
+Runs as the processes `c1` and `c2` in the bloom-skips-urls incident, in which a web crawler skips new pages because its
+Bloom filter is saturated.
 
 Broken: it skips every URL that the filter reports as seen. Fixed (`exact_fallback`): it verifies high-value URLs
 against the exact set before skipping them.
@@ -29,6 +32,8 @@ async def main(process: Process) -> None:
 
 
 class Crawler:
+    """One crawler. `filter_` is the Bloom filter service, and `exact` the exact set of crawled URLs."""
+
     def __init__(self, process: Process, site: Caller, filter_: Caller, exact: Caller) -> None:
         self._process = process
         self._site = site
@@ -47,9 +52,9 @@ class Crawler:
     async def _visit(self, hub: str) -> None:
         """Fetch a hub, then fetch the linked pages that appear to be new."""
         links = (await self._get(hub))["links"]
-        offered = await self._call_and_record("offer", self._filter, links)
-        to_verify = [url for url in offered["seen"] if self._should_verify(url)]
-        claimed = await self._claim_new_urls(offered["fresh"])
+        filter_result = await self._call_and_record("offer", self._filter, links)
+        to_verify = [url for url in filter_result["seen"] if self._should_verify(url)]
+        claimed = await self._claim_new_urls(filter_result["fresh"])
         if to_verify:
             claimed += (await self._call_and_record("confirm", self._exact, to_verify))["new"]
         await asyncio.gather(*map(self._get, claimed))
@@ -60,14 +65,15 @@ class Crawler:
         return fallback == "all_positives" or (fallback == "high_value" and url in self._high_value)
 
     async def _claim_new_urls(self, fresh: list[str]) -> list[str]:
+        """Add URLs to the exact set, and return those that no crawler had claimed before."""
         new: list[str] = (await self._exact.call_until_answered("claim", urls=fresh)).body["new"]
         return new
 
-    async def _call_and_record(self, f: str, service: Caller, urls: list[str]) -> dict[str, Any]:
+    async def _call_and_record(self, operation: str, service: Caller, urls: list[str]) -> dict[str, Any]:
         """Call a service and record the call in the history, because its response decides which pages are fetched."""
-        index = self._process.history.invoke(f, {"urls": urls})
-        body = (await service.call_until_answered("claim" if f == "confirm" else f, urls=urls)).body
-        self._process.history.ok(index, f, body)
+        index = self._process.history.invoke(operation, {"urls": urls})
+        body = (await service.call_until_answered("claim" if operation == "confirm" else operation, urls=urls)).body
+        self._process.history.ok(index, operation, body)
         return body
 
     async def _get(self, url: str) -> dict[str, Any]:

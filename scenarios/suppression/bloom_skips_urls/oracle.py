@@ -1,9 +1,15 @@
-"""Oracle: compare the site's access log with the workload's new pages.
+"""Oracle: compare the crawled site's access log with the new pages that the crawlers should have fetched.
+
+Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
+
+In a crawler's history, "offer" is a Bloom filter lookup, which classifies each URL as "fresh" (certainly new) or "seen"
+(a positive). "confirm" is a lookup in the exact set.
 
 Violations: a high-value page is never fetched, more than 1% of the new pages are skipped, or a known page is fetched
 again.
 
-Coverage: the filter was preloaded, every new page was checked against it, and every skipped page was a false positive.
+Coverage (required for a conclusive run): the filter was preloaded, every new page was checked against it, and every
+skipped page was a false positive.
 """
 
 from __future__ import annotations
@@ -12,9 +18,9 @@ from cluster.check.once import exactly_once
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
 CRAWLERS = ("c1", "c2")
-HISTORY = 5_800  # pages that were crawled before the run
-BUDGET = 0.01  # tolerated share of skipped pages
-ALARM_AT = 0.02  # false positive rate above which the monitor must alert
+PRELOADED_PAGES = 5_800  # pages that were crawled before the run
+MAX_SKIPPED_FRACTION = 0.01  # tolerated share of skipped pages
+ALARM_THRESHOLD = 0.02  # false positive rate above which the monitor must alert
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -24,22 +30,22 @@ def judge(records: Records, params: Params) -> Judgement:
     responses = [line for crawler in CRAWLERS for line in records.history(crawler) if line["type"] == "ok"]
     skipped = exactly_once(new_pages, (line["url"] for line in served)).missing
     positives = _first_responses(responses, "seen")
-    fresh = _first_responses(responses, "fresh")
+    negatives = _first_responses(responses, "fresh")
     fix_checks: dict[str, bool] = {}
     coverage = {
         "the filter was preloaded before the first new page": _was_preloaded(records, responses, new_pages),
         "every new page was checked against the filter": bool(new_pages)
-        and new_pages.keys() <= positives.keys() | fresh.keys(),
-        "every skipped page was a false positive": all(url in positives and url not in fresh for url in skipped),
+        and new_pages.keys() <= positives.keys() | negatives.keys(),
+        "every skipped page was a false positive": all(url in positives and url not in negatives for url in skipped),
         "previously crawled pages were checked again": bool(positives.keys() - new_pages.keys()),
     }
     if params.toggles["fpr_monitor"] == "on":
         fix_checks["the monitor alerted if and when the false positive rate passed 2%"] = _alarmed_in_time(records)
     # A page that was never checked, or reported as new but not yet fetched, fails coverage instead.
-    lost = tuple(url for url in skipped if url in positives and url not in fresh)
+    false_positives = tuple(url for url in skipped if url in positives and url not in negatives)
     violations = (
-        *_high_value_missed(lost, new_pages, positives),
-        *_beyond_budget(lost, new_pages, positives),
+        *_high_value_missed(false_positives, new_pages, positives),
+        *_beyond_budget(false_positives, new_pages, positives),
         *_fetched_again(served, new_pages),
     )
     return Judgement(violations, coverage, _metrics(records, new_pages, skipped, responses), cured=fix_checks)
@@ -50,7 +56,7 @@ def _first_responses(responses: list[Line], kind: str) -> dict[str, Line]:
     return {url: line for line in reversed(responses) if line["f"] == "offer" for url in line["value"][kind]}
 
 
-def _where(url: str, positives: dict[str, Line]) -> tuple[str, ...]:
+def _evidence_locations(url: str, positives: dict[str, Line]) -> tuple[str, ...]:
     return ("truth.json", positives[url].where) if url in positives else ("truth.json",)
 
 
@@ -58,17 +64,23 @@ def _high_value_missed(
     skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]
 ) -> list[Evidence]:
     return [
-        Evidence("high_value_missed", _where(url, positives), f"{url}: high-value page was never fetched", subjects=())
+        Evidence(
+            "high_value_missed",
+            _evidence_locations(url, positives),
+            f"{url}: high-value page was never fetched",
+            subjects=(),
+        )
         for url in skipped
         if new_pages[url]
     ]
 
 
 def _beyond_budget(skipped: tuple[str, ...], new_pages: dict[str, bool], positives: dict[str, Line]) -> list[Evidence]:
-    budget = int(len(new_pages) * BUDGET)
+    """Return a violation for each skipped page beyond the tolerated share."""
+    budget = int(len(new_pages) * MAX_SKIPPED_FRACTION)
     text = f"never fetched; skipped pages exceed the 1% error budget ({budget} pages)"
     return [
-        Evidence("skipped_beyond_budget", _where(url, positives), f"{url}: {text}", subjects=())
+        Evidence("skipped_beyond_budget", _evidence_locations(url, positives), f"{url}: {text}", subjects=())
         for url in skipped[budget:]
     ]
 
@@ -88,19 +100,25 @@ def _fetched_again(served: list[Line], new_pages: dict[str, bool]) -> list[Evide
 def _was_preloaded(records: Records, responses: list[Line], new_pages: dict[str, bool]) -> bool:
     """Return whether the filter was preloaded before the first new page, counting inserts that set no new bit."""
     loaded = records.trace("filter", "filter.loaded")
-    offers = [
+    lookup_times_ns = [
         line["time"]
         for line in responses
         if line["f"] == "offer" and any(url in new_pages for url in line["value"]["fresh"])
     ]
-    return bool(loaded and offers) and loaded[0]["offered"] >= HISTORY and loaded[0]["mono_ns"] < min(offers)
+    return (
+        bool(loaded and lookup_times_ns)
+        and loaded[0]["offered"] >= PRELOADED_PAGES
+        and loaded[0]["mono_ns"] < min(lookup_times_ns)
+    )
 
 
 def _alarmed_in_time(records: Records) -> bool:
     """Return whether exactly one alarm fired by the first sample above the threshold, or none if there was none."""
-    high = [line["entries"] for line in records.trace("filter", "filter.level") if line["error"] > ALARM_AT]
+    entries_over_threshold = [
+        line["entries"] for line in records.trace("filter", "filter.level") if line["error"] > ALARM_THRESHOLD
+    ]
     alarms = [line["entries"] for line in records.trace("filter", "filter.alarm")]
-    return len(alarms) == 1 and alarms[0] <= high[0] if high else not alarms
+    return len(alarms) == 1 and alarms[0] <= entries_over_threshold[0] if entries_over_threshold else not alarms
 
 
 def _metrics(

@@ -1,5 +1,7 @@
 """The crawled site's URLs and link structure.
 
+Part of the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom filter is saturated.
+
 URLs do not depend on the run's seed, so the Bloom filter's collisions and the run's metrics are reproducible.
 """
 
@@ -8,8 +10,8 @@ from __future__ import annotations
 from typing import Any
 
 HISTORY = 5_800  # pages that were crawled before the run
-NEW_ON_A_HUB = 50
-OLD_ON_A_HUB = 25
+NEW_LINKS_PER_HUB = 50
+OLD_LINKS_PER_HUB = 25
 SHARED_LINKS = 10  # links repeated from the previous hub, so that both crawlers see them
 
 
@@ -26,7 +28,7 @@ def build_hubs(new_pages: list[dict[str, Any]]) -> dict[str, list[str]]:
     """Map each hub to its links: old pages, some of the previous hub's pages, and its own new pages."""
     urls = [page["url"] for page in new_pages]
     links = {}
-    for number, start in enumerate(range(0, len(urls), NEW_ON_A_HUB)):
-        old = [page_url((number * OLD_ON_A_HUB + i) * 7 % HISTORY) for i in range(OLD_ON_A_HUB)]
-        links[hub_url(number)] = [*old, *urls[max(0, start - SHARED_LINKS) : start + NEW_ON_A_HUB]]
+    for number, start in enumerate(range(0, len(urls), NEW_LINKS_PER_HUB)):
+        old = [page_url((number * OLD_LINKS_PER_HUB + i) * 7 % HISTORY) for i in range(OLD_LINKS_PER_HUB)]
+        links[hub_url(number)] = [*old, *urls[max(0, start - SHARED_LINKS) : start + NEW_LINKS_PER_HUB]]
     return links

@@ -1,4 +1,12 @@
-"""Workload (2,000 new pages after 5,800 crawled ones) and metamorphic cases that vary filter size and fallback."""
+"""The workload and the metamorphic test cases of the bloom-skips-urls incident.
+
+In this incident, a web crawler skips new pages because its Bloom filter is saturated.
+
+Workload: 2,000 new pages after 5,800 crawled ones.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary filter size and
+fallback.
+"""
 
 from __future__ import annotations
 
@@ -8,18 +16,17 @@ from typing import Any
 from scenarios.model import Metamorphic
 from scenarios.suppression.bloom_skips_urls.pages import HISTORY, page_url
 
-NEW = 2_000
-HIGH_VALUE = 100
+NEW_PAGES = 2_000
+HIGH_VALUE_PAGES = 100
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
     """Return the new pages. The choice of high-value pages is random; the URLs are fixed (see `pages.py`)."""
-    high_value = set(rng.sample(range(NEW), HIGH_VALUE))
-    return [{"url": page_url(HISTORY + i), "high_value": i in high_value} for i in range(NEW)]
+    high_value = set(rng.sample(range(NEW_PAGES), HIGH_VALUE_PAGES))
+    return [{"url": page_url(HISTORY + i), "high_value": i in high_value} for i in range(NEW_PAGES)]
 
 
-# Each case reruns the broken variant with different settings. `expect` is the required verdict, and `min_v` the minimum
-# number of violations.
+# Each case starts from the broken variant.
 METAMORPHIC = (
     Metamorphic(
         name="margin on an outdated estimate",

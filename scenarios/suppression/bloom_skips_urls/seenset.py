@@ -1,6 +1,9 @@
 """The exact set of crawled URLs. It models a store that is accurate but expensive, hence the Bloom filter.
 
-It is the same in both variants. `claim` checks and adds URLs atomically, so a URL is new to only one crawler.
+Runs as the process `seen` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
+filter is saturated.
+
+This process is the same in both variants. `claim` checks and adds URLs atomically, so a URL is new to only one crawler.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """The crawled website: pages, hubs that link to them, and a sitemap that lists the high-value pages.
 
-It is the same in both variants. Its ledger is the access log, and every request is logged before the response is sent.
+Runs as the process `site` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
+filter is saturated.
+
+This process is the same in both variants. Its ledger is the access log, and every request is logged before the response
+is sent.
 
 Process args: `pages` (the new pages, each with `url` and `high_value`).
 """

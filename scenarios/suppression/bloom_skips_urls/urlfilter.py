@@ -1,5 +1,8 @@
 """The Bloom filter service that the crawlers share to find URLs that have not been seen before.
 
+Runs as the process `filter` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
+filter is saturated.
+
 Broken: the filter is sized for 4,000 URLs and is unmonitored. Fixed: it is sized for 12,000, and an alarm fires when
 the estimated false positive rate exceeds 2%.
 
@@ -23,13 +26,13 @@ from scenarios.kit.process import Process
 from scenarios.kit.sketch.bloom import Bloom, ScalableBloom, SeenFilter, shape_for
 from scenarios.suppression.bloom_skips_urls import pages
 
-ALARM_AT = 0.02
-LEVEL_EVERY = 50  # new entries between trace events with the fill level
+ALARM_THRESHOLD = 0.02
+TRACE_EVERY_ENTRIES = 50  # new entries between trace events with the fill level
 
 
 async def main(process: Process) -> None:
     filter_ = UrlFilter(process, _new_filter(process.args))
-    filter_.load(round(process.args["history"]))
+    filter_.preload(round(process.args["history"]))
     await serve(process.socket_of(process.name), {"offer": filter_.offer}, process.tasks)
     await process.for_ever()
 
@@ -45,16 +48,16 @@ class UrlFilter:
 
     def __init__(self, process: Process, seen: SeenFilter) -> None:
         self._process = process
-        self._seen = seen
+        self._filter = seen
         self._entries = 0
         self._alarmed = False
 
-    def load(self, count: int) -> None:
+    def preload(self, count: int) -> None:
         """Preload the first `count` pages, which were crawled before this run."""
         for number in range(count):
             self._add(pages.page_url(number))
         self._process.trace(
-            "filter.loaded", entries=self._entries, offered=count, bits=self._seen.bits, error=self._seen.error
+            "filter.loaded", entries=self._entries, offered=count, bits=self._filter.bits, error=self._filter.error
         )
 
     async def offer(self, args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
@@ -64,18 +67,19 @@ class UrlFilter:
         return OK, {"fresh": fresh, "seen": [url for url in args["urls"] if url not in fresh_set]}
 
     def _add(self, url: str) -> bool:
-        if not self._seen.add(url):
+        """Add a URL and return whether it was new. Trace the fill level and raise the alarm when they are due."""
+        if not self._filter.add(url):
             return False
         self._entries += 1
-        if self._entries % LEVEL_EVERY == 0:
+        if self._entries % TRACE_EVERY_ENTRIES == 0:
             self._process.trace(
                 "filter.level",
                 entries=self._entries,
-                fill=self._seen.fill,
-                error=self._seen.error,
-                bits=self._seen.bits,
+                fill=self._filter.fill,
+                error=self._filter.error,
+                bits=self._filter.bits,
             )
-        if not self._alarmed and self._process.toggle("fpr_monitor") == "on" and self._seen.error > ALARM_AT:
+        if not self._alarmed and self._process.toggle("fpr_monitor") == "on" and self._filter.error > ALARM_THRESHOLD:
             self._alarmed = True
-            self._process.trace("filter.alarm", entries=self._entries, error=self._seen.error)
+            self._process.trace("filter.alarm", entries=self._entries, error=self._filter.error)
         return True

@@ -1,9 +1,15 @@
-"""Oracle: check that every payment confirmed to the batch client has its own charge in payd's ledger.
+"""Oracle: check that every payment confirmed to the batch client has its own charge in the payment service's ledger.
 
-Payments are matched to charges by user, amount and recipient, never by the idempotency key, because the key is what is
-under test. Double charges, rejected payments and unknown outcomes are also violations.
+Part of the idempotency-key-collision incident, in which distinct payments share an idempotency key and are skipped as
+retries.
 
-Coverage: six responses were dropped and their payments retried. With the broad key, 25 payments reused another's key.
+Payments are matched to charges by user, amount and recipient (their terms), never by the idempotency key, because the
+key is what is under test. The client's history calls a payment an "intent", which can have several attempts.
+
+Violations: a payment is confirmed but not charged, charged twice, rejected, or left with an unknown outcome.
+
+Coverage (required for a conclusive run): six responses were dropped and their payments retried. With the broad key, 25
+payments reused another's key.
 """
 
 from __future__ import annotations
@@ -22,13 +28,13 @@ Terms = tuple[str, int, str]  # (user, cents, recipient)
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that every payment was charged exactly once and confirmed."""
-    intents = records.truth()["workload"]
+    payments = records.truth()["workload"]
     ledger = records.ledger("payd")
     history = records.history(CLIENT)
     charged = [line for line in ledger if line["kind"] == "charged"]
-    outcomes = asked([intent["id"] for intent in intents], history, RETRIES)
+    outcomes = asked([payment["id"] for payment in payments], history, RETRIES)
     confirmed = outcomes.told
-    retried = _retried_intents(history)
+    retried = _retried_payments(history)
     fix_checks: dict[str, bool] = {}
     coverage = {
         "six responses were dropped after the charge": len(_recipients_of_lost_responses(records, charged))
@@ -36,16 +42,18 @@ def judge(records: Records, params: Params) -> Judgement:
         "those payments were retried": len(retried) >= LOST_RESPONSES,
     }
     if params.toggles["server_idem"] == "on" and params.toggles["key_ttl_ms"] != "50":
-        replayed = {intent for intent in retried if intent in confirmed and confirmed[intent]["value"].get("replayed")}
+        replayed = {
+            payment for payment in retried if payment in confirmed and confirmed[payment]["value"].get("replayed")
+        }
         # With the broad key, replays trigger the bug and count as coverage. Otherwise they are part of the fix.
         checks = coverage if params.toggles["key"] == "user+batch" else fix_checks
         checks["the retries received stored results"] = len(replayed) >= LOST_RESPONSES
     if params.toggles["key"] == "user+batch":
         coverage["25 payments reused an earlier payment's key"] = _count_key_collisions(history) >= COLLISIONS_MIN
-    violations = _violations(intents, charged, outcomes)
-    missing_cents = sum(intent["cents"] for intent in intents) - sum(line["cents"] for line in charged)
+    violations = _violations(payments, charged, outcomes)
+    missing_cents = sum(payment["cents"] for payment in payments) - sum(line["cents"] for line in charged)
     metrics = {
-        "intents": len(intents),
+        "intents": len(payments),
         "told_ok": len(confirmed),
         "charges": len(charged),
         "missing_cents": missing_cents,
@@ -60,48 +68,48 @@ def _terms(record: Any) -> Terms:
     return record["user"], record["cents"], record["recipient"]
 
 
-def _violations(intents: list[dict[str, Any]], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
+def _violations(payments: list[dict[str, Any]], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
     """Return all violations. Payments with equal terms are interchangeable, so only their counts are compared."""
     charges = Counter(map(_terms, charged))
-    expected = Counter(map(_terms, intents))
+    expected = Counter(map(_terms, payments))
     lost = []
     unmatched = Counter(charges)
-    for intent in intents:
-        if intent["id"] not in outcomes.told:
+    for payment in payments:
+        if payment["id"] not in outcomes.told:
             continue
-        unmatched[_terms(intent)] -= 1
-        if unmatched[_terms(intent)] < 0:
-            response = outcomes.told[intent["id"]]
+        unmatched[_terms(payment)] -= 1
+        if unmatched[_terms(payment)] < 0:
+            response = outcomes.told[payment["id"]]
             lost.append(
                 Evidence(
                     "silently_lost",
                     (response.where,),
-                    f"{_describe_intent(intent)}: "
+                    f"{_describe_payment(payment)}: "
                     f"confirmed with receipt {response['value'].get('receipt')} but not charged",
-                    subjects=(intent["user"],),
+                    subjects=(payment["user"],),
                 )
             )
     rejected = [
         Evidence(
             "loudly_refused",
-            (outcomes.refused[intent["id"]].where,),
-            f"{_describe_intent(intent)}: rejected because its key was used for another request",
-            subjects=(intent["user"],),
+            (outcomes.refused[payment["id"]].where,),
+            f"{_describe_payment(payment)}: rejected because its key was used for another request",
+            subjects=(payment["user"],),
         )
-        for intent in intents
-        if intent["id"] in outcomes.refused
+        for payment in payments
+        if payment["id"] in outcomes.refused
     ]
     unknown = [
         Evidence(
             "outcome_unknown",
-            (outcomes.given_up[intent["id"]].where,),
-            f"{_describe_intent(intent)}: outcome unknown after the last retry",
-            subjects=(intent["user"],),
+            (outcomes.given_up[payment["id"]].where,),
+            f"{_describe_payment(payment)}: outcome unknown after the last retry",
+            subjects=(payment["user"],),
         )
-        for intent in intents
-        if intent["id"] in outcomes.given_up
+        for payment in payments
+        if payment["id"] in outcomes.given_up
     ]
-    doubles = [
+    duplicates = [
         Evidence(
             "double_charge",
             tuple(line.where for line in charged if _terms(line) == terms),
@@ -111,31 +119,33 @@ def _violations(intents: list[dict[str, Any]], charged: list[Line], outcomes: As
         for terms, count in charges.items()
         for _ in range(count - expected[terms])
     ]
-    return (*lost, *rejected, *unknown, *doubles)
+    return (*lost, *rejected, *unknown, *duplicates)
 
 
-def _describe_intent(intent: dict[str, Any]) -> str:
-    return f"{intent['id']} ({intent['user']}'s {intent['op']} for {intent['entity']})"
+def _describe_payment(payment: dict[str, Any]) -> str:
+    return f"{payment['id']} ({payment['user']}'s {payment['op']} for {payment['entity']})"
 
 
 def _recipients_of_lost_responses(records: Records, charged: list[Line]) -> set[str]:
     """Return the recipients for which a response was dropped after the charge was recorded."""
-    hits = {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit"}
+    dropped_ns = {line["value"]: line["mono_ns"] for line in records.faults() if line["phase"] == "hit"}
     return {
-        line["recipient"] for line in charged if line["recipient"] in hits and line["mono_ns"] < hits[line["recipient"]]
+        line["recipient"]
+        for line in charged
+        if line["recipient"] in dropped_ns and line["mono_ns"] < dropped_ns[line["recipient"]]
     }
 
 
-def _retried_intents(history: list[Line]) -> set[str]:
-    sent = Counter(line["value"]["intent"] for line in history if line["type"] == "invoke")
-    return {intent for intent, count in sent.items() if count > 1}
+def _retried_payments(history: list[Line]) -> set[str]:
+    attempt_counts = Counter(line["value"]["intent"] for line in history if line["type"] == "invoke")
+    return {payment for payment, count in attempt_counts.items() if count > 1}
 
 
 def _count_key_collisions(history: list[Line]) -> int:
     """Count the payments whose key was first used by a different payment."""
-    first: dict[str, str] = {}
+    first_payment_by_key: dict[str, str] = {}
     for line in history:
         if line["type"] == "invoke":
-            first.setdefault(line["value"]["key"], line["value"]["intent"])
-    key_by_intent = {line["value"]["intent"]: line["value"]["key"] for line in history if line["type"] == "invoke"}
-    return sum(first[key] != intent for intent, key in key_by_intent.items())
+            first_payment_by_key.setdefault(line["value"]["key"], line["value"]["intent"])
+    key_by_payment = {line["value"]["intent"]: line["value"]["key"] for line in history if line["type"] == "invoke"}
+    return sum(first_payment_by_key[key] != payment for payment, key in key_by_payment.items())

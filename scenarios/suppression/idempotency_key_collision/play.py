@@ -1,4 +1,11 @@
-"""Workload (20 users with two or three payments each) and metamorphic cases that vary the idempotency key."""
+"""The workload and the metamorphic test cases of the idempotency-key-collision incident.
+
+In this incident, distinct payments share an idempotency key and are skipped as retries.
+
+Workload: 20 users with two or three payments each.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the idempotency key.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +15,7 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 USERS = 20
-WITH_TWO_FLATS = 5
+USERS_WITH_TWO_RENTS = 5
 RENT_CENTS = 900_00
 UTILITIES_CENTS = 60_00
 LOST_RESPONSES = 6
@@ -25,7 +32,7 @@ def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
     flats = [rng.randrange(100, 500), rng.randrange(500, 900)]
     rents = [
         {**common, "op": "rent", "entity": f"flat-{flat}", "cents": RENT_CENTS, "recipient": f"landlord-{user:02}"}
-        for flat in flats[: 2 if user <= WITH_TWO_FLATS else 1]
+        for flat in flats[: 2 if user <= USERS_WITH_TWO_RENTS else 1]
     ]
     utilities = {
         **common,
@@ -37,21 +44,20 @@ def _payments_of(user: int, rng: random.Random) -> list[dict[str, Any]]:
     return [rents[0], utilities, *rents[1:]]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="key from user, amount and recipient",
         overrides={"key": "user+amount+recipient"},
         expect="FAIL",
-        min_v=WITH_TWO_FLATS,
+        min_v=USERS_WITH_TWO_RENTS,
         why="two distinct payments with the same amount and recipient share a key; the key must include the entity",
     ),
     Metamorphic(
         name="fingerprints with the per-user key",
         overrides={"fingerprint": "on"},
         expect="FAIL",
-        min_v=USERS + WITH_TWO_FLATS,
+        min_v=USERS + USERS_WITH_TWO_RENTS,
         why="20 silent losses become explicit rejections; the 5 identical requests are still lost silently",
     ),
     Metamorphic(

@@ -1,9 +1,14 @@
-"""Oracle: compare the inventory service's ledger with the order service's.
+"""Oracle: check that the inventory service applied each order's event exactly once.
+
+Part of the outbox-double-publish incident, in which an outbox relay crashes and publishes order events twice.
+
+The order service's ledger lists the events. A relay publishes them in batches, and the inventory service (the consumer)
+records each delivery in its ledger as "decremented" or, if it is a recognized duplicate, as "dropped".
 
 Violations: an event is applied more than once, matches no order, or has not been applied when processing finishes.
 
-Coverage: the relay crashed with a full batch between publishing and marking, the consumer crashed between applying and
-acknowledging, and the expected duplicates were delivered.
+Coverage (required for a conclusive run): the relay crashed with a full batch between publishing and marking, the
+consumer crashed between applying and acknowledging, and the expected duplicates were delivered.
 """
 
 from __future__ import annotations
@@ -13,7 +18,7 @@ from collections import Counter
 from cluster.check.once import exactly_once, repeats
 from scenarios.records import Evidence, Judgement, Line, Params, Records
 
-BATCH = 5  # events per relay batch
+BATCH_SIZE = 5  # events per relay batch
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -26,12 +31,12 @@ def judge(records: Records, params: Params) -> Judgement:
     last_relay_event = records.last_words("relay")  # the last trace event before the crash
     expected = [order["id"] for order in records.truth()["workload"]]
     redeliveries = len(ledger) - len({line["event"] for line in ledger})
-    expected_duplicates = (BATCH if settings["mark"] == "after" else 0) + (1 if settings["qos"] == "1" else 0)
+    expected_duplicates = (BATCH_SIZE if settings["mark"] == "after" else 0) + (1 if settings["qos"] == "1" else 0)
     fix_checks: dict[str, bool] = {}
     coverage = {
         "every order was placed once, with its event": bool(expected) and _order_ids(placed) == sorted(expected),
         "the relay crashed with a full batch between publish and mark": _interrupted_batch_size(last_relay_event)
-        == BATCH,
+        == BATCH_SIZE,
         "the consumer crashed between apply and acknowledge": _is_event(
             records.last_words("inventory"), "inv.after_apply_before_ack"
         ),
@@ -54,7 +59,7 @@ def judge(records: Records, params: Params) -> Judgement:
 
 def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool) -> tuple[Evidence, ...]:
     """Return all violations. Missing events count only once processing has finished (`all_done`)."""
-    count = exactly_once(placed, (line["event"] for line in applied))
+    tally = exactly_once(placed, (line["event"] for line in applied))
     duplicates = [
         Evidence(
             "counted_twice",
@@ -72,13 +77,13 @@ def _violations(placed: dict[str, Line], applied: list[Line], *, all_done: bool)
             f"{_describe_event(placed, event)}: the stock was never decremented",
             subjects=(event,),
         )
-        for event in count.missing
+        for event in tally.missing
         if all_done
     ]
     first_applied = {line["event"]: line for line in reversed(applied)}
     unexpected = [
         Evidence("strange_event", (first_applied[event].where,), f"{event}: event matches no order", subjects=(event,))
-        for event in count.strange  # not in the workload
+        for event in tally.strange  # not in the workload
     ]
     return (*duplicates, *missing, *unexpected)
 

@@ -1,5 +1,8 @@
 """The order service: it stores each order and its outbox event in one transaction. It is the same in both variants.
 
+Runs as the process `orders` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
+events twice.
+
 Placing an order is idempotent. The ledger records which event belongs to which order.
 """
 

@@ -1,5 +1,7 @@
 """The transactional outbox: orders and their events in one SQLite database, from which a relay publishes.
 
+Part of the outbox-double-publish incident, in which an outbox relay crashes and publishes order events twice.
+
 Invariants:
 - An order, its event and its ledger entry commit in one transaction.
 - Published rows are marked, not deleted, so they remain available for comparison.
@@ -43,7 +45,7 @@ class Outbox:
         self._db = open_db(path, ledger_outbox.SCHEMA, *_SCHEMA)
 
     async def ledger(self, process: Process) -> Ledger:
-        """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
+        """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
     def place(self, order: str, body: dict[str, Any], event: str) -> Entry:
@@ -64,6 +66,7 @@ class Outbox:
         return [Row(row, event, msgspec.json.decode(body)) for row, event, body in rows]
 
     def mark(self, rows: list[Row]) -> None:
+        """Mark rows as published."""
         with transaction(self._db):
             self._db.executemany("UPDATE outbox SET published = 1 WHERE row = ?", [(row.row,) for row in rows])
 

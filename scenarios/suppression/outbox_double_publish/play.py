@@ -1,4 +1,12 @@
-"""Workload (50 orders) and metamorphic cases that vary deduplication, QoS, the bus and the relay's step order."""
+"""The workload and the metamorphic test cases of the outbox-double-publish incident.
+
+In this incident, an outbox relay crashes and publishes order events twice.
+
+Workload: 50 orders.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary deduplication, QoS,
+the bus and the relay's step order.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +16,7 @@ from typing import Any
 from scenarios.model import Metamorphic
 
 ORDERS = 50
-BATCH = 5
+BATCH_SIZE = 5
 REPEAT_ORDERS = {12: 40, 23: 47}  # index -> index of a later order with an identical payload
 
 
@@ -23,8 +31,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="consumer deduplication only",
@@ -36,7 +43,7 @@ METAMORPHIC = (
         name="QoS 2",
         overrides={"qos": "2"},
         expect="FAIL",
-        min_v=BATCH,
+        min_v=BATCH_SIZE,
         why="exactly-once delivery applies per packet and session; a republished batch consists of five new packets",
     ),
     Metamorphic(
@@ -74,14 +81,14 @@ METAMORPHIC = (
         base="canonical",
         overrides={"mark": "before"},
         expect="FAIL",
-        min_v=BATCH,
+        min_v=BATCH_SIZE,
         why="the crash loses the batch instead of duplicating it, and the consumer cannot recover unpublished events",
     ),
     Metamorphic(
         name="Redis Streams",
         overrides={"bus": "redis"},
         expect="FAIL",
-        min_v=BATCH + 1,
+        min_v=BATCH_SIZE + 1,
         why="Redis Streams also deliver at least once, so the same duplicates occur",
     ),
     Metamorphic(

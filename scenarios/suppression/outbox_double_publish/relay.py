@@ -1,5 +1,8 @@
 """The outbox relay: it publishes pending rows in batches and marks them as published, until none are left.
 
+Runs as the process `relay` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
+events twice.
+
 The relay is the same in both variants, because no order of the two steps is safe against a crash between them.
 Publishing first duplicates the batch, and marking first loses it. A message counts as published only once the bus has
 acknowledged it.
@@ -45,6 +48,7 @@ class Relay:
         self._steps = [self._publish, self._mark] if process.args["mark"] == "after" else [self._mark, self._publish]
 
     async def relay_batch(self, rows: list[Row]) -> None:
+        """Run both steps for a batch, with the failpoint between them."""
         first, second = self._steps
         await first(rows)
         await self._process.failpoint("outbox.between_publish_and_mark", events=[row.event for row in rows])

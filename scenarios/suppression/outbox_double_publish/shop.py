@@ -1,5 +1,8 @@
 """The customers: they place the workload's orders with the order service, one at a time, in both variants.
 
+Runs as the process `shop` in the outbox-double-publish incident, in which an outbox relay crashes and publishes order
+events twice.
+
 Process args: `orders` (each with an `id` and the order's payload fields).
 """
 

@@ -1,5 +1,8 @@
 """The inventory service: it consumes order events and decrements the stock for each one.
 
+Runs as the process `inventory` in the outbox-double-publish incident, in which an outbox relay crashes and publishes
+order events twice.
+
 Broken: every delivery is applied, including duplicates. Fixed (`consumer_dedup=on`): events that were already processed
 are dropped.
 
@@ -74,28 +77,28 @@ class Stock:
         self._seen: set[str] | None = set() if in_memory else None
 
     async def ledger(self, process: Process) -> Ledger:
-        """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
+        """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
     def take(self, event: str, order: dict[str, Any], message: str, *, dedup: bool) -> Entry:
         """Decrement the stock for an event. With `dedup`, drop an event that was already processed."""
         key = _fingerprint(order) if self._by_payload else event
-        line = {"event": event, "message": message}
+        fields = {"event": event, "message": message}
         with transaction(self._db):
             # Record the key even without `dedup`, so that enabling it during a run recognizes earlier events.
             if not self._record_key(key) and dedup:
-                return Entry("dropped", line)
+                return Entry("dropped", fields)
             self._db.execute("UPDATE stock SET units = units - 1")
             remaining = self._db.execute("SELECT units FROM stock").fetchone()[0]
-            return ledger_outbox.insert_entry(self._db, "decremented", {**line, "stock": remaining})
+            return ledger_outbox.insert_entry(self._db, "decremented", {**fields, "stock": remaining})
 
     def _record_key(self, key: str) -> bool:
         """Record a key and return whether it was new. Call this inside the transaction."""
         if self._seen is None:
             return self._db.execute("INSERT OR IGNORE INTO processed VALUES (?)", (key,)).rowcount == 1
-        new = key not in self._seen
+        is_new = key not in self._seen
         self._seen.add(key)
-        return new
+        return is_new
 
     def close(self) -> None:
         self._db.close()

@@ -1,11 +1,15 @@
-"""Oracle: compare payd's ledger with the workload and with the responses that the client received.
+"""Oracle: compare the ledger of the payment service (payd) with the responses that the checkout client received.
+
+Part of the retry-double-charge incident, in which payments that are retried without an idempotency key are charged
+twice.
 
 Violations: a payment is charged twice, confirmed without a charge, rejected, or abandoned with an unknown outcome, or a
 charge matches no payment.
 
-Coverage: ten responses were dropped after the charge, and five retries overlapped their first attempt. With the `crash`
-setting, payd must instead have crashed between a charge and its response. With the fix enabled, 15 responses must be
-replays.
+Coverage (required for a conclusive run): ten responses were dropped after the charge, and five retries overlapped their
+first attempt. With the `crash` setting, payd must instead have crashed between a charge and its response.
+
+The fix counts as effective only if 15 responses were replays of stored results.
 """
 
 from __future__ import annotations
@@ -15,7 +19,7 @@ from scenarios.records import Asked, Evidence, Judgement, Line, Params, Records,
 
 CLIENT = "checkout"
 LOST_RESPONSES = 10
-OVERLAPPING = 5  # retries that must overlap their first attempt
+OVERLAPPING_RETRIES = 5  # retries that must overlap their first attempt
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -29,7 +33,9 @@ def judge(records: Records, params: Params) -> Judgement:
     fix_checks: dict[str, bool] = {}
     coverage = _coverage(records, params, ledger, history)
     if _has_full_fix(params):
-        fix_checks["15 responses were replays of stored results"] = len(replayed) >= LOST_RESPONSES + OVERLAPPING
+        fix_checks["15 responses were replays of stored results"] = (
+            len(replayed) >= LOST_RESPONSES + OVERLAPPING_RETRIES
+        )
     metrics = {
         "payments": len(payments),
         "charges": len(charged),
@@ -50,11 +56,11 @@ def _coverage(records: Records, params: Params, ledger: list[Line], history: lis
         "10 responses were dropped after the charge": len(_payments_with_lost_responses(records, charged))
         >= LOST_RESPONSES,
         "5 payments were still in progress when the client timed out": len(_slow_payments(records, ledger, history))
-        >= OVERLAPPING,
+        >= OVERLAPPING_RETRIES,
     }
     if params.toggles["retries"] != "0":
-        overlapping = len(_overlapping(records, ledger, history))
-        coverage["5 retries overlapped their first attempt"] = overlapping >= OVERLAPPING
+        overlapping = len(_overlapping_retries(records, ledger, history))
+        coverage["5 retries overlapped their first attempt"] = overlapping >= OVERLAPPING_RETRIES
     return coverage
 
 
@@ -64,8 +70,8 @@ def _has_full_fix(params: Params) -> bool:
 
 
 def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
-    count = exactly_once(payments, (line["payment"] for line in charged))
-    doubles = [
+    tally = exactly_once(payments, (line["payment"] for line in charged))
+    duplicates = [
         Evidence(
             "double_charge",
             (first.where, duplicate.where),
@@ -74,7 +80,7 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
         )
         for first, duplicate in repeats(charged, lambda line: line["payment"])
     ]
-    phantoms = [
+    uncharged = [
         Evidence(
             "told_and_not_charged",
             (line.where,),
@@ -82,7 +88,7 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
             subjects=(payment,),
         )
         for payment, line in outcomes.told.items()
-        if payment in count.missing
+        if payment in tally.missing
     ]
     unknown = [
         Evidence(
@@ -99,12 +105,12 @@ def _violations(payments: list[str], charged: list[Line], outcomes: Asked) -> tu
         Evidence(
             "strange_charge", (first_charge[payment].where,), f"{payment}: charge matches no order", subjects=(payment,)
         )
-        for payment in count.strange  # not in the workload
+        for payment in tally.strange  # not in the workload
     ]
-    return (*doubles, *phantoms, *unknown, *rejected, *unexpected)
+    return (*duplicates, *uncharged, *unknown, *rejected, *unexpected)
 
 
-def _hits(records: Records, fault_kind: str) -> dict[str, int]:
+def _fault_times(records: Records, fault_kind: str) -> dict[str, int]:
     """Map each payment affected by a fault to the time at which it was affected."""
     return {
         line["value"]: line["mono_ns"]
@@ -115,38 +121,42 @@ def _hits(records: Records, fault_kind: str) -> dict[str, int]:
 
 def _payments_with_lost_responses(records: Records, charged: list[Line]) -> set[str]:
     """Return the payments for which a response was dropped after the charge was recorded."""
-    hits = _hits(records, "drop_response")
-    return {line["payment"] for line in charged if line["payment"] in hits and line["mono_ns"] < hits[line["payment"]]}
+    dropped_ns = _fault_times(records, "drop_response")
+    return {
+        line["payment"]
+        for line in charged
+        if line["payment"] in dropped_ns and line["mono_ns"] < dropped_ns[line["payment"]]
+    }
 
 
 def _slow_payments(records: Records, ledger: list[Line], history: list[Line]) -> dict[str, int]:
     """Map each delayed payment whose first attempt completed after the client timed out to its completion time."""
-    delayed = _hits(records, "delay")
+    delayed = _fault_times(records, "delay")
     timed_out_ns: dict[int, int] = {line["index"]: line["time"] for line in history if line["type"] == "info"}
-    first: dict[str, int] = {}
+    first_attempts: dict[str, int] = {}
     for line in history:
         if line["type"] == "invoke":
-            first.setdefault(line["value"]["intent"], line["index"])
-    ended = {
+            first_attempts.setdefault(line["value"]["intent"], line["index"])
+    first_attempt_end_ns = {
         line["payment"]: line["mono_ns"]
         for line in ledger
-        if line["payment"] in delayed and line["request"] == first.get(line["payment"])
+        if line["payment"] in delayed and line["request"] == first_attempts.get(line["payment"])
     }
     return {
         payment: completed_ns
-        for payment, completed_ns in ended.items()
-        if timed_out_ns.get(first[payment], completed_ns) < completed_ns
+        for payment, completed_ns in first_attempt_end_ns.items()
+        if timed_out_ns.get(first_attempts[payment], completed_ns) < completed_ns
     }
 
 
-def _overlapping(records: Records, ledger: list[Line], history: list[Line]) -> set[str]:
+def _overlapping_retries(records: Records, ledger: list[Line], history: list[Line]) -> set[str]:
     """Return the delayed payments that were retried before their first attempt completed."""
-    sent: dict[str, list[int]] = {}
+    sent_ns: dict[str, list[int]] = {}
     for line in history:
         if line["type"] == "invoke":
-            sent.setdefault(line["value"]["intent"], []).append(line["time"])
+            sent_ns.setdefault(line["value"]["intent"], []).append(line["time"])
     return {
         payment
         for payment, completed_ns in _slow_payments(records, ledger, history).items()
-        if len(sent[payment]) > 1 and sent[payment][1] < completed_ns
+        if len(sent_ns[payment]) > 1 and sent_ns[payment][1] < completed_ns
     }

@@ -1,4 +1,12 @@
-"""Workload (40 payments) and metamorphic cases that remove one part of the idempotency fix at a time."""
+"""The workload and the metamorphic test cases of the retry-double-charge incident.
+
+In this incident, payments that are retried without an idempotency key are charged twice.
+
+Workload: 40 payments.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases remove one part of the
+idempotency fix at a time.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +17,7 @@ from scenarios.model import Metamorphic
 
 PAYMENTS = 40
 LOST_RESPONSES = 10
-OVERLAPPING = 5
+OVERLAPPING_RETRIES = 5
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -17,21 +25,20 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"p-{number:02}", "cents": rng.randrange(100, 100_000)} for number in range(1, PAYMENTS + 1)]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="client key without server deduplication",
         overrides={"client_key": "per_payment"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="a key has no effect unless the server checks it",
     ),
     Metamorphic(
         name="server deduplication without a client key",
         overrides={"server_idem": "on", "store": "same_txn", "concurrent": "lock"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="without a key, the server treats two attempts as two payments",
     ),
     Metamorphic(
@@ -39,7 +46,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"client_key": "per_attempt"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="the key must be generated once per payment, before the first attempt",
     ),
     Metamorphic(
@@ -47,7 +54,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"concurrent": "check_then_insert"},
         expect="FAIL",
-        min_v=OVERLAPPING,
+        min_v=OVERLAPPING_RETRIES,
         why="five retries arrive while the first attempt is in progress, so neither attempt finds a stored result",
     ),
     Metamorphic(
@@ -62,14 +69,14 @@ METAMORPHIC = (
         base="canonical",
         overrides={"concurrent": "unique_key", "store": "separate"},
         expect="FAIL",
-        min_v=OVERLAPPING,
+        min_v=OVERLAPPING_RETRIES,
         why="the second insert fails, but its charge is already committed",
     ),
     Metamorphic(
         name="no retries",
         overrides={"retries": "0"},
         expect="FAIL",
-        min_v=LOST_RESPONSES + OVERLAPPING,
+        min_v=LOST_RESPONSES + OVERLAPPING_RETRIES,
         why="no customer is charged twice, but the outcome of 15 payments is unknown",
     ),
     Metamorphic(

@@ -1,6 +1,9 @@
 """A bank: a participant in cross-bank transfers (2PC or saga) that also handles transfers between its own accounts.
 
-It is the same in both variants; they differ in the coordinator.
+Runs as the processes `banka` and `bankb` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator
+crashes and leaves bank accounts locked.
+
+This process is the same in both variants; they differ in the coordinator.
 
 Invariants:
 - After voting yes, the bank neither commits nor aborts until the coordinator decides. Other requests wait for the
@@ -25,7 +28,7 @@ from scenarios.kit.ledger import Ledger
 from scenarios.kit.process import Process
 from scenarios.transactions._2pc_in_doubt.bankbook import BankDatabase, Entry, Outcome, Prepared
 
-NO = 409  # a no vote, or a conflict with an earlier outcome
+CONFLICT = 409  # a no vote, or a conflict with an earlier outcome
 BUSY = 423  # the account is locked
 HEURISTIC = "heuristic"
 Reply = tuple[int, dict[str, Any]]
@@ -38,7 +41,7 @@ async def main(process: Process) -> None:
         str(process.work / f"{process.name}.sqlite"), accounts, one_lock=args["lock_scope"] == "table"
     )
     bank = Bank(database, Ledger.open(process.ledger_path, process.tasks), args["lock_wait_ms"] / 1_000)
-    await bank.catch_up()
+    await bank.recover_ledger()
     if args["heuristic"] == "abort":
         process.tasks.create_task(bank.abort_heuristically(args["heuristic_ms"] / 1_000))
     methods = {name: getattr(bank, name) for name in ("prepare", "resolve", "in_doubt", "move", "step")}
@@ -65,10 +68,10 @@ class Bank:
         self._lock_wait_s = lock_wait_s
         self._unlocked = asyncio.Event()
 
-    async def catch_up(self) -> None:
+    async def recover_ledger(self) -> None:
         """Copy the log entries that are missing from the ledger after a crash."""
         for entry in self._database.entries(self._ledger.count):
-            await self._publish(entry)
+            await self._append_to_ledger(entry)
 
     async def prepare(self, args: dict[str, Any]) -> Reply:
         """Vote on a transfer; 200 means yes. A repeated request for a prepared transfer gets the same vote."""
@@ -77,46 +80,47 @@ class Bank:
             holder = await self._wait_until_unlocked(part.account)
             # The transfer may have been aborted during the wait.
             if self._database.state(part.id) == "":
-                await self._publish(
+                await self._append_to_ledger(
                     self._database.refuse(part, "lock", holder=holder) if holder else self._database.prepare(part)
                 )
-        return (OK if self._database.state(part.id) == "prepared" else NO), {}
+        return (OK if self._database.state(part.id) == "prepared" else CONFLICT), {}
 
     async def resolve(self, args: dict[str, Any]) -> Reply:
         """Apply the coordinator's decision. Respond with 409 if this bank already has a different outcome."""
         outcome: Outcome = args["outcome"]
         await self._resolve(args["txn"], outcome, args["caller"])
         state = self._database.state(args["txn"])
-        return (OK if (state == "committed") == (outcome == "commit") else NO), {"state": state}
+        return (OK if (state == "committed") == (outcome == "commit") else CONFLICT), {"state": state}
 
     async def in_doubt(self, _args: dict[str, Any]) -> Reply:
+        """Return the transfers that are prepared but not yet resolved."""
         return OK, {"txns": [part.id for part in self._database.in_doubt()]}
 
     async def move(self, args: dict[str, Any]) -> Reply:
         """Transfer money between two accounts of this bank."""
         holder = await self._wait_until_unlocked(args["source"], args["target"])
         if holder:
-            await self._publish(self._database.log_lock_timeout(args["txn"], args["source"], holder))
+            await self._append_to_ledger(self._database.log_lock_timeout(args["txn"], args["source"], holder))
             return BUSY, {"holder": holder}
         entry = self._database.move(args["txn"], args["source"], args["target"], args["cents"])
-        await self._publish(entry)
-        return (OK if entry.kind == "moved" else NO), {}
+        await self._append_to_ledger(entry)
+        return (OK if entry.kind == "moved" else CONFLICT), {}
 
     async def step(self, args: dict[str, Any]) -> Reply:
         """Run one saga step. A repeated request has no effect and gets the same response."""
         part = Prepared(args["txn"], args["account"], args["cents"])
         entry = self._database.step(part, args["step"])
         if entry is not None:
-            await self._publish(entry)
-        return (OK if self._database.taken(part.id, args["step"]) else NO), {}
+            await self._append_to_ledger(entry)
+        return (OK if self._database.taken(part.id, args["step"]) else CONFLICT), {}
 
     async def abort_heuristically(self, after_s: float) -> None:
         """Keep aborting transfers that stay in doubt for `after_s`, regardless of the other bank's outcome."""
-        since: dict[str, float] = {}
+        in_doubt_since_s: dict[str, float] = {}
         while True:
             now = asyncio.get_running_loop().time()
-            since = {part.id: since.get(part.id, now) for part in self._database.in_doubt()}
-            for txn in [txn for txn, since_s in since.items() if now - since_s >= after_s]:
+            in_doubt_since_s = {part.id: in_doubt_since_s.get(part.id, now) for part in self._database.in_doubt()}
+            for txn in [txn for txn, since_s in in_doubt_since_s.items() if now - since_s >= after_s]:
                 await self._resolve(txn, "abort", HEURISTIC)
             await asyncio.sleep(after_s / 20)
 
@@ -125,7 +129,7 @@ class Bank:
         if entry is not None:
             self._unlocked.set()
             self._unlocked = asyncio.Event()
-            await self._publish(entry)
+            await self._append_to_ledger(entry)
 
     async def _wait_until_unlocked(self, *accounts: str) -> str | None:
         """Wait until the accounts are unlocked and return None, or return the lock holder on timeout.
@@ -140,6 +144,6 @@ class Bank:
             return self._database.holder(*accounts)
         return None
 
-    async def _publish(self, entry: Entry) -> None:
+    async def _append_to_ledger(self, entry: Entry) -> None:
         """Append an entry to the ledger. Do not `await` between a change and this call, or entries may be reordered."""
         await self._ledger.append(entry.kind, **entry.fields)

@@ -1,5 +1,8 @@
 """A bank's SQLite database: balances, prepared transfers and their locks, and a log of all changes.
 
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
 Invariants:
 - A prepared transfer and its lock are durable before the vote is sent, and survive a restart.
 - A transfer's first outcome is final, even if it arrives before the prepare request.
@@ -18,7 +21,7 @@ from scenarios.lines import now_ns
 
 TABLE_LOCK = "*"  # the lock name for table-level locking
 Outcome = Literal["commit", "abort"]
-_KINDS: dict[Outcome, str] = {"commit": "committed", "abort": "aborted"}
+_STATE_BY_OUTCOME: dict[Outcome, str] = {"commit": "committed", "abort": "aborted"}
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS accounts (name TEXT PRIMARY KEY, cents INTEGER NOT NULL CHECK (cents >= 0));
 CREATE TABLE IF NOT EXISTS transfers (
@@ -56,7 +59,7 @@ class BankDatabase:
     """
 
     def __init__(self, path: str, accounts: Mapping[str, int], *, one_lock: bool = False) -> None:
-        self._one_lock = one_lock
+        self._uses_table_lock = one_lock
         self._db = open_db(path)
         self._db.executescript(_SCHEMA)
         if not self.entries(0):
@@ -88,11 +91,11 @@ class BankDatabase:
         with transaction(self._db):
             if (state := self.state(txn)) not in ("", "prepared"):
                 return None
-            part = self._part(txn) if state else Prepared(txn, "", 0)
+            part = self._load_part(txn) if state else Prepared(txn, "", 0)
             if state and outcome == "commit":
                 self._db.execute("UPDATE accounts SET cents = cents + ? WHERE name = ?", (part.cents, part.account))
             self._db.execute("DELETE FROM locks WHERE holder = ?", (txn,))
-            kind = _KINDS[outcome if state else "abort"]
+            kind = _STATE_BY_OUTCOME[outcome if state else "abort"]
             self._db.execute(
                 "INSERT OR REPLACE INTO transfers VALUES (?, ?, ?, ?)", (txn, part.account, part.cents, kind)
             )
@@ -176,11 +179,11 @@ class BankDatabase:
         )
         return self._log("refused", txn=part.id, account=part.account, cents=part.cents, reason=reason, **fields)
 
-    def _part(self, txn: str) -> Prepared:
+    def _load_part(self, txn: str) -> Prepared:
         return Prepared(*self._db.execute("SELECT id, account, cents FROM transfers WHERE id = ?", (txn,)).fetchone())
 
     def _lock_name(self, account: str) -> str:
-        return TABLE_LOCK if self._one_lock else account
+        return TABLE_LOCK if self._uses_table_lock else account
 
     def _log(self, kind: str, **fields: Any) -> Entry:
         entry = Entry(kind, {**fields, "at_ns": now_ns()})

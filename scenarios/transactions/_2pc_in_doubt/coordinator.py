@@ -1,5 +1,8 @@
 """The transaction coordinator for transfers between two banks.
 
+Runs as the processes `c1` and `c2` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes
+and leaves bank accounts locked.
+
 Broken: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down. Fixed:
 decisions are stored in Raft, and a standby takes over when the leader's lease expires.
 
@@ -42,7 +45,7 @@ async def main(process: Process) -> None:
     kv = await open_kv(process, "kv", timeout_ms=args["lease_ms"]) if replicated else None
     banks = {bank: Caller(process.socket_of(bank)) for bank in args["banks"]}
     transfers = _build_saga(process, kv, banks) if args["protocol"] == "saga" else _build_two_phase(process, kv, banks)
-    coordinator = Coordinator(transfers, _leadership(process, kv))
+    coordinator = Coordinator(transfers, _start_leadership(process, kv))
     process.tasks.create_task(coordinator.sweep_forever(args["sweep_ms"] / 1_000))
     await serve(process.socket_of(process.name), {"transfer": coordinator.transfer}, process.tasks)
     await process.for_ever()
@@ -60,7 +63,7 @@ def _build_saga(process: Process, kv: Kv | None, banks: dict[str, Caller]) -> Tr
     return TransferSaga(process, LocalSagaLog(process.work / f"{process.name}.sagas"), banks)
 
 
-def _leadership(process: Process, kv: Kv | None) -> Leadership:
+def _start_leadership(process: Process, kv: Kv | None) -> Leadership:
     if kv is None or process.args["coordinator"] == "single":
         return SoleLeadership()
     leadership = LeaseLeadership(
@@ -83,8 +86,9 @@ class Coordinator:
             return NOT_LEADER, {}
         return (OK if await self._transfers.transfer(args["txn"], args["parts"]) else ABORTED), {}
 
-    async def sweep_forever(self, every_s: float) -> None:
+    async def sweep_forever(self, interval_s: float) -> None:
+        """Recover open transfers every `interval_s`, whenever this coordinator is the leader."""
         while True:
             if self._leadership.held:
                 await self._transfers.sweep()
-            await asyncio.sleep(every_s)
+            await asyncio.sleep(interval_s)

@@ -1,5 +1,8 @@
 """The coordinator's decision log: a local file (broken variant) or the replicated store (fixed variant).
 
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
 Invariants:
 - The first decision for a transfer is final. `decide` returns that decision, which may differ from the requested one.
 - A decision is durable before it is returned: fsynced to the file, or committed by a quorum.
@@ -25,6 +28,8 @@ _RETRY_S = 0.05
 
 
 class DecisionLog(Protocol):
+    """The durable record of whether each transfer commits or aborts."""
+
     async def decide(self, txn: str, wanted: Outcome) -> Outcome:
         """Propose an outcome and return the final decision, waiting as long as needed for it to be durable."""
 

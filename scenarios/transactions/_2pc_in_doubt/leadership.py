@@ -1,5 +1,8 @@
 """Leader election among coordinators, with a lease key in the replicated store.
 
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
 Invariants:
 - The leader keeps rewriting the key. A standby that sees it unchanged for a full lease, by its own clock, takes it with
   compare-and-set. Clocks are never compared, and the server keeps no TTL.
@@ -23,6 +26,8 @@ from scenarios.lines import now_ns
 
 
 class Leadership(Protocol):
+    """The interface through which a coordinator checks whether it is the leader."""
+
     @property
     def held(self) -> bool:
         """Whether this coordinator currently considers itself the leader."""
@@ -48,7 +53,7 @@ class LeaseLeadership:
         self._candidate_id = secrets.token_hex(8)  # random, so that a restarted process is a different candidate
         self._renewals = 0
         self._seen_revision = 0  # the key's last observed revision
-        self._since_ns = clock_ns()  # when that revision was first observed
+        self._revision_seen_ns = clock_ns()  # when that revision was first observed
         self._renewed_ns: int | None = None
 
     @property
@@ -67,18 +72,18 @@ class LeaseLeadership:
         try:
             entry = await self._kv.get(self._key)
             revision = entry.mod_revision if entry else 0
-            ours = entry is not None and entry.value.partition("/")[0] == self._candidate_id
+            is_own_lease = entry is not None and entry.value.partition("/")[0] == self._candidate_id
             if revision != self._seen_revision:
                 self._seen_revision = revision
-                self._since_ns = self._clock_ns()
-            if ours or not entry or self._clock_ns() - self._since_ns >= self._lease_ns:
-                await self._renew_claim(revision, start_ns)
-            elif not ours:
+                self._revision_seen_ns = self._clock_ns()
+            if is_own_lease or not entry or self._clock_ns() - self._revision_seen_ns >= self._lease_ns:
+                await self._write_lease(revision, start_ns)
+            elif not is_own_lease:
                 self._renewed_ns = None
         except (Refused, OutcomeUnknown):
             return  # leadership lapses on its own if renewals keep failing
 
-    async def _renew_claim(self, revision: int, start_ns: int) -> None:
+    async def _write_lease(self, revision: int, start_ns: int) -> None:
         self._renewals += 1
         unchanged = Compare(self._key, "mod", "=", revision)
         if (await self._kv.txn((unchanged,), (Put(self._key, f"{self._candidate_id}/{self._renewals}"),))).succeeded:

@@ -1,6 +1,12 @@
-"""Oracle: check the banks' ledgers against the customers' history and the coordinator's crash time.
+"""Oracle: check the two banks' ledgers against the customers' history and the coordinator's crash time.
 
-Violations, by rule name:
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
+A transfer is open from its prepare to its outcome, or from a saga's debit ("take") to its next step. In the ledgers,
+"stepped" is an applied saga step and "moved" is a transfer within one bank.
+
+Violations, by their stored rule names:
 - in_doubt: a prepared transfer has no outcome after two seconds (at time scale 1).
 - torn: a transfer is committed at one bank but not at the other.
 - sum: the total balance has changed while no transfer is open, or at the end with only overdue ones open.
@@ -9,8 +15,8 @@ Violations, by rule name:
 
 Transfers that had been open for less than two seconds when the run ended are exempt.
 
-Coverage: five transfers (or one, with `kill_point=one_in_doubt`) were open when the coordinator crashed, and transfers
-resumed after its restart.
+Coverage (required for a conclusive run): five transfers (or one, with `kill_point=one_in_doubt`) were open when the
+coordinator crashed, and transfers resumed after its restart.
 """
 
 from __future__ import annotations
@@ -22,18 +28,18 @@ from scenarios.records import Evidence, Judgement, Line, Params, Records
 
 BANKS = ("banka", "bankb")
 COORDINATOR = "c1"
-LIMIT_MS = 2_000
+MAX_IN_DOUBT_MS = 2_000
 OPEN_MIN_BY_KILL_POINT = {"one_in_doubt": 1}
 OPEN_MIN = 5
-_CHANGES = ("committed", "stepped")
+_BALANCE_CHANGE_KINDS = ("committed", "stepped")
 
 
-class _Part:
+class _TransferPart:
     """One bank's ledger records for one transfer."""
 
     def __init__(self) -> None:
         self.prepared: Line | None = None
-        self.end: Line | None = None  # the first committed, aborted or refused record
+        self.outcome: Line | None = None  # the first committed, aborted or refused record
         self.steps: list[Line] = []  # the saga steps that were applied
 
     def add(self, line: Line) -> None:
@@ -41,17 +47,17 @@ class _Part:
             self.prepared = line
         elif line["kind"] == "stepped":
             self.steps.append(line)
-        elif self.end is None:
-            self.end = line
+        elif self.outcome is None:
+            self.outcome = line
 
     @property
     def cents(self) -> int:
         """The net balance change at this bank."""
-        ends = [self.end] if self.end is not None and self.end["kind"] == "committed" else []
-        return sum(line["cents"] for line in (*ends, *self.steps))
+        bank_outcomes = [self.outcome] if self.outcome is not None and self.outcome["kind"] == "committed" else []
+        return sum(line["cents"] for line in (*bank_outcomes, *self.steps))
 
 
-PartsByTransfer = dict[str, _Part]
+PartsByTransfer = dict[str, _TransferPart]
 
 
 def judge(records: Records, params: Params) -> Judgement:
@@ -60,14 +66,14 @@ def judge(records: Records, params: Params) -> Judgement:
     lines = sorted((line for ledger in ledgers.values() for line in ledger), key=lambda line: line["at_ns"])
     parts_by_bank = {bank: _parts_by_transfer(ledger) for bank, ledger in ledgers.items()}
     requests = {item["id"]: item for item in records.truth()["workload"]}
-    outcomes = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
-    limit_ns = LIMIT_MS * 1_000_000 * params.scale
+    responses = [line for line in records.history("payer") if line["type"] in ("ok", "fail")]
+    limit_ns = MAX_IN_DOUBT_MS * 1_000_000 * params.scale
     cutoff_ns = records.ended_ns() - limit_ns  # a transfer opened after this time is not overdue yet
     violations = (
-        *_in_doubt(parts_by_bank, limit_ns, cutoff_ns),
+        *_overdue_transfers(parts_by_bank, limit_ns, cutoff_ns),
         *_torn_transfers(parts_by_bank),
         *_first_wrong_sum(lines, cutoff_ns),
-        *_misreported_outcomes(parts_by_bank, lines, outcomes, cutoff_ns),
+        *_misreported_outcomes(parts_by_bank, lines, responses, cutoff_ns),
         *_unrequested_changes(lines, requests),
     )
     crashed_ns, restarted_ns = _crash_and_restart_times(records)
@@ -78,26 +84,26 @@ def judge(records: Records, params: Params) -> Judgement:
         )
         >= required_open,
         "transfers succeeded before the crash": any(
-            line["kind"] in _CHANGES and crashed_ns and line["at_ns"] < crashed_ns for line in lines
+            line["kind"] in _BALANCE_CHANGE_KINDS and crashed_ns and line["at_ns"] < crashed_ns for line in lines
         ),
         "transfers resumed after the coordinator restarted": any(
-            line["kind"] in _CHANGES and restarted_ns and line["at_ns"] > restarted_ns for line in lines
+            line["kind"] in _BALANCE_CHANGE_KINDS and restarted_ns and line["at_ns"] > restarted_ns for line in lines
         ),
         "a bank rejected an invalid transfer": any(
             line["kind"] == "refused" and line["reason"] != "lock" for line in lines
         ),
     }
     finished = {
-        "no transfer was interrupted by the end of the run": max(_left_open(lines).values(), default=0) <= cutoff_ns
+        "no transfer was interrupted by the end of the run": max(_find_unclosed(lines).values(), default=0) <= cutoff_ns
     }
-    return Judgement(violations, coverage, _metrics(parts_by_bank, lines, outcomes), finished=finished)
+    return Judgement(violations, coverage, _metrics(parts_by_bank, lines, responses), finished=finished)
 
 
 def _parts_by_transfer(ledger: Iterable[Line]) -> PartsByTransfer:
     bank_parts: PartsByTransfer = {}
     for line in ledger:
         if line["kind"] in ("prepared", "committed", "aborted", "refused", "stepped"):
-            bank_parts.setdefault(line["txn"], _Part()).add(line)
+            bank_parts.setdefault(line["txn"], _TransferPart()).add(line)
     return bank_parts
 
 
@@ -120,74 +126,86 @@ def _crash_and_restart_times(records: Records) -> tuple[int | None, int | None]:
     return crashed_ns, restarted_ns
 
 
-def _open_at(parts_by_bank: dict[str, PartsByTransfer], moment_ns: int | None) -> set[str]:
+def _open_at(parts_by_bank: dict[str, PartsByTransfer], time_ns: int | None) -> set[str]:
     """Return the transfers that were prepared at both banks, or had begun as a saga, but were not finished at both."""
 
-    def before(line: Line | None) -> bool:
-        return line is not None and moment_ns is not None and line["at_ns"] < moment_ns
+    def happened_before(line: Line | None) -> bool:
+        return line is not None and time_ns is not None and line["at_ns"] < time_ns
 
     source, target = (parts_by_bank[bank] for bank in BANKS)
     prepared = {
-        txn for txn in source.keys() & target.keys() if before(source[txn].prepared) and before(target[txn].prepared)
+        txn
+        for txn in source.keys() & target.keys()
+        if happened_before(source[txn].prepared) and happened_before(target[txn].prepared)
     }
-    unresolved = {txn for txn in prepared if not (before(source[txn].end) and before(target[txn].end))}
-    debited = {txn for txn, part in source.items() if sum(map(before, part.steps)) == 1}
-    credited = {txn for txn, part in target.items() if any(map(before, part.steps))}
+    unresolved = {
+        txn for txn in prepared if not (happened_before(source[txn].outcome) and happened_before(target[txn].outcome))
+    }
+    debited = {txn for txn, part in source.items() if sum(map(happened_before, part.steps)) == 1}
+    credited = {txn for txn, part in target.items() if any(map(happened_before, part.steps))}
     return unresolved | (debited - credited)
 
 
 # Violations
 
 
-def _in_doubt(parts_by_bank: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float) -> Iterator[Evidence]:
+def _overdue_transfers(
+    parts_by_bank: dict[str, PartsByTransfer], limit_ns: float, cutoff_ns: float
+) -> Iterator[Evidence]:
     """Yield one violation per transfer that stayed prepared too long, listing each affected bank."""
-    waited: dict[str, list[tuple[str, _Part]]] = {}
+    overdue_parts: dict[str, list[tuple[str, _TransferPart]]] = {}
     for bank, bank_parts in parts_by_bank.items():
         for txn, part in bank_parts.items():
             if part.prepared is None:
                 continue
-            overdue = part.prepared["at_ns"] <= cutoff_ns if part.end is None else _wait_ns(part) > limit_ns
+            overdue = part.prepared["at_ns"] <= cutoff_ns if part.outcome is None else _in_doubt_ns(part) > limit_ns
             if overdue:
-                waited.setdefault(txn, []).append((bank, part))
-    for txn, parts in waited.items():
+                overdue_parts.setdefault(txn, []).append((bank, part))
+    for txn, parts in overdue_parts.items():
         durations = (
-            f"for {_wait_ns(part) / 1e9:.1f} s" if part.end is not None else "until the end of the run"
+            f"for {_in_doubt_ns(part) / 1e9:.1f} s" if part.outcome is not None else "until the end of the run"
             for _, part in parts
         )
         details = ", ".join(f"at {bank} {how_long}" for (bank, _), how_long in zip(parts, durations, strict=True))
         yield Evidence(
             "in_doubt",
-            _where(line for _, part in parts for line in (part.prepared, part.end)),
+            _locations(line for _, part in parts for line in (part.prepared, part.outcome)),
             f"{txn}: locked {details}",
             subjects=(),
         )
 
 
-def _wait_ns(part: _Part) -> int:
+def _in_doubt_ns(part: _TransferPart) -> int:
     assert part.prepared is not None
-    return int(part.end["at_ns"] - part.prepared["at_ns"]) if part.end is not None else 0
+    return int(part.outcome["at_ns"] - part.prepared["at_ns"]) if part.outcome is not None else 0
 
 
 def _torn_transfers(parts_by_bank: dict[str, PartsByTransfer]) -> Iterator[Evidence]:
     """Yield the transfers that one bank committed and the other aborted or rejected."""
     source, target = (parts_by_bank[bank] for bank in BANKS)
     for txn in source:
-        ends = [part.end for part in (source[txn], target.get(txn, _Part())) if part.end is not None]
-        if len(ends) == len(BANKS) and len({line["kind"] == "committed" for line in ends}) == len(BANKS):
-            details = [f"{line['kind']} at {bank} by {line.get('by')}" for bank, line in zip(BANKS, ends, strict=True)]
-            yield Evidence("torn", _where(ends), f"{txn}: {', '.join(details)}", subjects=())
+        bank_outcomes = [
+            part.outcome for part in (source[txn], target.get(txn, _TransferPart())) if part.outcome is not None
+        ]
+        if len(bank_outcomes) == len(BANKS) and len({line["kind"] == "committed" for line in bank_outcomes}) == len(
+            BANKS
+        ):
+            details = [
+                f"{line['kind']} at {bank} by {line.get('by')}" for bank, line in zip(BANKS, bank_outcomes, strict=True)
+            ]
+            yield Evidence("torn", _locations(bank_outcomes), f"{txn}: {', '.join(details)}", subjects=())
 
 
 def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
     """Yield a violation for the first wrong total while no transfer is open, or else at the end of the run."""
     total = sum(sum(line["accounts"].values()) for line in lines if line["kind"] == "opened")
     change = 0
-    open_now = dict[tuple[str, str], int]()
+    open_transfers = dict[tuple[str, str], int]()
     for number, line in enumerate(lines):
-        change += line["cents"] if line["kind"] in _CHANGES else 0
-        _update_open(open_now, line)
-        at_end = number == len(lines) - 1 and all(since_ns <= cutoff_ns for since_ns in open_now.values())
-        if change and (at_end or not open_now):
+        change += line["cents"] if line["kind"] in _BALANCE_CHANGE_KINDS else 0
+        _track_open_transfers(open_transfers, line)
+        at_end = number == len(lines) - 1 and all(since_ns <= cutoff_ns for since_ns in open_transfers.values())
+        if change and (at_end or not open_transfers):
             summary = f"total balance is {abs(change)} cents {'below' if change < 0 else 'above'} the initial {total}"
             yield Evidence(
                 "sum",
@@ -198,43 +216,46 @@ def _first_wrong_sum(lines: list[Line], cutoff_ns: float) -> Iterator[Evidence]:
             return
 
 
-def _left_open(lines: list[Line]) -> dict[tuple[str, str], int]:
+def _find_unclosed(lines: list[Line]) -> dict[tuple[str, str], int]:
     """Map each transfer part that was never closed to the time at which it was opened."""
-    open_now: dict[tuple[str, str], int] = {}
+    open_transfers: dict[tuple[str, str], int] = {}
     for line in lines:
-        _update_open(open_now, line)
-    return open_now
+        _track_open_transfers(open_transfers, line)
+    return open_transfers
 
 
-def _update_open(open_now: dict[tuple[str, str], int], line: Line) -> None:
+def _track_open_transfers(open_transfers: dict[tuple[str, str], int], line: Line) -> None:
     """Track open transfers: from prepare to outcome at each bank, or from a saga's first step to its second."""
     match line["kind"]:
         case "prepared":
-            open_now[line["txn"], line.where.partition(":")[0]] = line["at_ns"]
+            open_transfers[line["txn"], line.where.partition(":")[0]] = line["at_ns"]
         case "committed" | "aborted":
-            open_now.pop((line["txn"], line.where.partition(":")[0]), None)
+            open_transfers.pop((line["txn"], line.where.partition(":")[0]), None)
         case "stepped" if line["step"] == "take":
-            open_now[line["txn"], ""] = line["at_ns"]
+            open_transfers[line["txn"], ""] = line["at_ns"]
         case "stepped":
-            open_now.pop((line["txn"], ""), None)
+            open_transfers.pop((line["txn"], ""), None)
 
 
 def _misreported_outcomes(
-    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line], cutoff_ns: float
+    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], responses: list[Line], cutoff_ns: float
 ) -> Iterator[Evidence]:
     """Yield transfers reported as successful but not fully applied, or reported as failed but partly applied."""
-    open_now = {txn for (txn, _), since_ns in _left_open(lines).items() if since_ns > cutoff_ns}
+    open_transfers = {txn for (txn, _), since_ns in _find_unclosed(lines).items() if since_ns > cutoff_ns}
     moved = {line["txn"] for line in lines if line["kind"] == "moved"}
-    for line in outcomes:
+    for line in responses:
         transfer = line["value"]
         succeeded = line["type"] == "ok"
-        if transfer["id"] in open_now:  # the decision is still being delivered
+        if transfer["id"] in open_transfers:  # the decision is still being delivered
             continue
         if line["f"] == "move":
             matches = (transfer["id"] in moved) == succeeded
         else:
             cents = transfer["cents"] if succeeded else 0
-            matches = [parts_by_bank[bank].get(transfer["id"], _Part()).cents for bank in BANKS] == [-cents, cents]
+            matches = [parts_by_bank[bank].get(transfer["id"], _TransferPart()).cents for bank in BANKS] == [
+                -cents,
+                cents,
+            ]
         if not matches:
             yield Evidence(
                 "word",
@@ -247,17 +268,17 @@ def _misreported_outcomes(
 
 def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object]]) -> Iterator[Evidence]:
     """Yield the changes that match no request, differ from their request, or were applied twice."""
-    seen: Counter[tuple[str, ...]] = Counter()
+    change_counts: Counter[tuple[str, ...]] = Counter()
     for line in lines:
-        if line["kind"] not in (*_CHANGES, "moved"):
+        if line["kind"] not in (*_BALANCE_CHANGE_KINDS, "moved"):
             continue
         request = requests.get(line["txn"])
-        seen[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
+        change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
         if request is None or not _matches_request(line, request):
             yield Evidence(
                 "strange", (line.where,), f"{line['txn']}: {line['kind']} without a matching request", subjects=()
             )
-        elif seen[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] > 1:
+        elif change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] > 1:
             yield Evidence("strange", (line.where,), f"{line['txn']}: {line['kind']} twice", subjects=())
 
 
@@ -268,15 +289,15 @@ def _matches_request(line: Line, request: dict[str, object]) -> bool:
     return (line["account"], abs(line["cents"])) == (request[side], request["cents"])
 
 
-def _where(lines: Iterable[Line | None]) -> tuple[str, ...]:
+def _locations(lines: Iterable[Line | None]) -> tuple[str, ...]:
     return tuple(line.where for line in lines if line is not None)
 
 
 def _metrics(
-    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], outcomes: list[Line]
+    parts_by_bank: dict[str, PartsByTransfer], lines: list[Line], responses: list[Line]
 ) -> dict[str, int | float]:
-    waits = [
-        _wait_ns(part)
+    in_doubt_ns = [
+        _in_doubt_ns(part)
         for bank_parts in parts_by_bank.values()
         for part in bank_parts.values()
         if part.prepared is not None
@@ -287,6 +308,6 @@ def _metrics(
         "moved": kinds["moved"],
         "gave_up_waiting": kinds["blocked"]
         + sum(line["kind"] == "refused" and line["reason"] == "lock" for line in lines),
-        "turned_away": sum(line["type"] == "fail" and line["value"]["status"] is None for line in outcomes),
-        "longest_in_doubt_ms": round(max(waits, default=0) / 1e6, 1),
+        "turned_away": sum(line["type"] == "fail" and line["value"]["status"] is None for line in responses),
+        "longest_in_doubt_ms": round(max(in_doubt_ns, default=0) / 1e6, 1),
     }

@@ -1,5 +1,8 @@
 """The banks' customers: cross-bank transfers go to the coordinator, and local ones directly to the bank.
 
+Runs as the process `payer` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and
+leaves bank accounts locked.
+
 The traffic is the same in both variants. A transfer that was definitely not accepted (the coordinator is unreachable or
 not the leader) is retried on the other coordinators. One that was sent but got no response is recorded with an unknown
 outcome and never retried.
@@ -31,6 +34,8 @@ async def main(process: Process) -> None:
 
 
 class Payer:
+    """Sends the workload's transfers and records their outcomes in the history."""
+
     def __init__(self, process: Process) -> None:
         self._process = process
         self._peers: dict[str, Caller] = {}
@@ -39,36 +44,38 @@ class Payer:
     async def pay(self) -> None:
         """Send every transfer on schedule and wait for all outcomes."""
         clock = asyncio.get_running_loop().time
-        every_s = self._process.args["every_ms"] / 1_000
+        interval_s = self._process.args["every_ms"] / 1_000
         start_s = clock()
         async with asyncio.TaskGroup() as tasks:
             for number, transfer in enumerate(self._process.args["transfers"]):
-                await asyncio.sleep(start_s + number * every_s - clock())
+                await asyncio.sleep(start_s + number * interval_s - clock())
                 tasks.create_task(self._pay(transfer))
 
     async def _pay(self, transfer: dict[str, Any]) -> None:
         is_local = bank_of(transfer["source"]) == bank_of(transfer["target"])
-        f = "move" if is_local else "transfer"
+        operation = "move" if is_local else "transfer"
         history = self._process.history
-        index = history.invoke(f, transfer)
+        index = history.invoke(operation, transfer)
         try:
-            response = await (self._move(transfer) if is_local else self._transfer(transfer))
+            response = await (
+                self._send_local_transfer(transfer) if is_local else self._send_cross_bank_transfer(transfer)
+            )
         except OutcomeUnknown as error:
-            history.info(index, f, str(error))
+            history.info(index, operation, str(error))
             return
         if response is not None and response.status == OK:
-            history.ok(index, f, transfer)
+            history.ok(index, operation, transfer)
         else:
-            history.fail(index, f, {**transfer, "status": response.status if response else None})
+            history.fail(index, operation, {**transfer, "status": response.status if response else None})
 
-    async def _move(self, transfer: dict[str, Any]) -> Answer | None:
+    async def _send_local_transfer(self, transfer: dict[str, Any]) -> Answer | None:
         fields = {name: transfer[name] for name in ("source", "target", "cents")}
         try:
             return await self._peer(bank_of(transfer["source"])).call("move", txn=transfer["id"], **fields)
         except Unreached:
             return None
 
-    async def _transfer(self, transfer: dict[str, Any]) -> Answer | None:
+    async def _send_cross_bank_transfer(self, transfer: dict[str, Any]) -> Answer | None:
         """Send a cross-bank transfer to the leader. Return None if no coordinator accepted it in time."""
         source = transfer["source"]
         target = transfer["target"]

@@ -1,4 +1,12 @@
-"""Workload (transfers at two banks) and metamorphic cases that vary the coordinator, its log and the crash point."""
+"""The workload and the metamorphic test cases of the 2pc-in-doubt incident.
+
+In this incident, a two-phase commit (2PC) coordinator crashes and leaves bank accounts locked.
+
+Workload: transfers at two banks.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the coordinator, its
+log and the crash point.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +31,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     twenty is invalid, because of insufficient funds or an unknown account.
     """
     transfers = []
-    for number, (source, target) in zip(range(ROUNDS * IN_DOUBT), _pairs(rng), strict=False):
+    for number, (source, target) in zip(range(ROUNDS * IN_DOUBT), _account_pairs(rng), strict=False):
         cents = rng.randrange(1, _CENTS_MAX)
         if number % 40 == 20:
             cents = _OVERDRAFT_CENTS
@@ -43,15 +51,14 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return transfers
 
 
-def _pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
+def _account_pairs(rng: random.Random) -> Iterator[tuple[str, str]]:
     while True:
         sources = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
         targets = rng.sample(range(1, ACCOUNTS + 1), ACCOUNTS)
         yield from ((f"A{source}", f"B{target}") for source, target in zip(sources, targets, strict=True))
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="saga instead of 2PC",

@@ -1,5 +1,8 @@
 """Cross-bank transfers as sagas (`protocol=saga`): debit, then credit, and reverse the debit if the credit fails.
 
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
 There are no locks or votes. Between the steps, the money is in neither account; the total is only eventually
 consistent.
 
@@ -29,6 +32,8 @@ Parts = dict[str, dict[str, Any]]  # bank -> account and cents (negative for the
 
 
 class SagaLog(Protocol):
+    """The durable list of unfinished sagas, from which a coordinator resumes after a crash."""
+
     async def begin(self, txn: str, parts: Parts) -> None: ...
 
     async def end(self, txn: str) -> None: ...
@@ -121,20 +126,21 @@ class TransferSaga:
         await asyncio.gather(*(self._run(txn, parts) for txn, parts in orphans.items()))
 
     async def _run(self, txn: str, parts: Parts) -> bool:
+        """Run a saga's steps: debit ("take"), credit ("give") and, if the credit fails, the reversal ("give_back")."""
         self._in_progress.add(txn)
         try:
             (source, debit), (target, credit) = sorted(parts.items(), key=lambda part: part[1]["cents"])
-            done = await self._step(source, txn, "take", debit)
-            if done:
+            succeeded = await self._step(source, txn, "take", debit)
+            if succeeded:
                 await self._process.failpoint("saga.money_nowhere", txn=txn)
-                done = await self._step(target, txn, "give", credit)
-                if not done:
+                succeeded = await self._step(target, txn, "give", credit)
+                if not succeeded:
                     refunded = await self._step(source, txn, "give_back", {**debit, "cents": -debit["cents"]})
                     assert refunded, "reversing a debit cannot fail"
             await self._log.end(txn)
         finally:
             self._in_progress.discard(txn)
-        return done
+        return succeeded
 
     async def _step(self, bank: str, txn: str, step: str, part: dict[str, Any]) -> bool:
         return (await self._banks[bank].call_until_answered("step", txn=txn, step=step, **part)).status == OK

@@ -1,5 +1,8 @@
 """Two-phase commit across two banks: collect the votes, log the decision, and send it to both.
 
+Part of the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes and leaves bank accounts
+locked.
+
 Invariants:
 - The decision is durable before any bank receives it. The logged decision is sent, even if another was proposed.
 - A decision is retried until every bank has acknowledged it.

@@ -1,6 +1,15 @@
-"""Oracle: check in the refund service's ledger that both refunds of each order were issued once and confirmed.
+"""Oracle: check that the refund service issued every refund exactly once and confirmed it to the orchestrator.
 
-Coverage: the service crashed three times after committing a refund and before responding.
+Part of the double-refund incident, in which a refund service crashes before responding, and the retry refunds twice.
+
+Each cancelled order needs two refunds, one for the goods and one for shipping. The oracle compares the ledger of the
+refund service (refundd) with the request history of the saga orchestrator (sagad).
+
+Violations: a refund is issued twice, confirmed but not issued, rejected, left with an unknown outcome, or not in the
+workload.
+
+Coverage (required for a conclusive run): the service crashed three times after committing a refund and before
+responding.
 """
 
 from __future__ import annotations
@@ -16,20 +25,20 @@ RETRIES = {"off": 0, "on": 30}  # retries that the orchestrator makes, by `retry
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that every refund was issued exactly once and confirmed."""
-    expected = [intent["id"] for intent in records.truth()["workload"]]
+    expected = [refund["id"] for refund in records.truth()["workload"]]
     ledger = records.ledger(SERVICE)
     history = records.history(CLIENT)
     refunded = [line for line in ledger if line["kind"] == "refunded"]
     outcomes = asked(expected, history, RETRIES[params.toggles["retry"]])
     replayed = [line for line in ledger if line["kind"] == "replayed"]
-    stranded = {_refund_id(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
+    interrupted = {_refund_id(line) for line in records.stranded(SERVICE, CLIENT, "refunded")}
     fix_checks: dict[str, bool] = {}
-    coverage = {"refundd crashed three times between commit and response": len(stranded) >= CRASHES}
+    coverage = {"refundd crashed three times between commit and response": len(interrupted) >= CRASHES}
     full_fix = {"idempotency": "on", "key": "saga+step+kind", "store": "same_txn", "retry": "on"}
     if full_fix.items() <= params.toggles.items():
         replayed_ids = {_refund_id(line) for line in replayed}
         fix_checks["each interrupted refund was retried and returned its stored result"] = (
-            bool(stranded) and stranded <= replayed_ids
+            bool(interrupted) and interrupted <= replayed_ids
         )
     metrics = {
         "refunds_wanted": len(expected),
@@ -43,12 +52,13 @@ def judge(records: Records, params: Params) -> Judgement:
 
 
 def _refund_id(line: Line) -> str:
+    """Return the workload ID of a ledger record's refund, such as "order-1001/shipping"."""
     return f"{line['order']}/{line['what']}"
 
 
 def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> tuple[Evidence, ...]:
-    count = exactly_once(expected, map(_refund_id, refunded))
-    doubles = [
+    tally = exactly_once(expected, map(_refund_id, refunded))
+    duplicates = [
         Evidence(
             "double_refund",
             (first.where, duplicate.where),
@@ -59,28 +69,31 @@ def _violations(expected: list[str], refunded: list[Line], outcomes: Asked) -> t
         for first, duplicate in repeats(refunded, _refund_id)
     ]
     missing = [
-        Evidence("missing_refund", (line.where,), f"{name}: confirmed but never refunded", subjects=())
-        for name, line in outcomes.told.items()
-        if name in count.missing
+        Evidence("missing_refund", (line.where,), f"{refund_id}: confirmed but never refunded", subjects=())
+        for refund_id, line in outcomes.told.items()
+        if refund_id in tally.missing
     ]
     unknown = [
         Evidence(
             "outcome_unknown",
             (line.where,),
-            f"{name}: outcome unknown; the orchestrator gave up without a response",
+            f"{refund_id}: outcome unknown; the orchestrator gave up without a response",
             subjects=(),
         )
-        for name, line in outcomes.given_up.items()
+        for refund_id, line in outcomes.given_up.items()
     ]
     rejected = [
-        Evidence("refused", (line.where,), f"{name}: refund request rejected", subjects=())
-        for name, line in outcomes.refused.items()
+        Evidence("refused", (line.where,), f"{refund_id}: refund request rejected", subjects=())
+        for refund_id, line in outcomes.refused.items()
     ]
     first_refund = {_refund_id(line): line for line in reversed(refunded)}
     unexpected = [
         Evidence(
-            "strange_refund", (first_refund[name].where,), f"{name}: refunded but not in the workload", subjects=()
+            "strange_refund",
+            (first_refund[refund_id].where,),
+            f"{refund_id}: refunded but not in the workload",
+            subjects=(),
         )
-        for name in count.strange  # not in the workload
+        for refund_id in tally.strange  # not in the workload
     ]
-    return (*doubles, *missing, *unknown, *rejected, *unexpected)
+    return (*duplicates, *missing, *unknown, *rejected, *unexpected)

@@ -1,4 +1,12 @@
-"""Workload (20 cancelled orders with two refunds each) and metamorphic cases that vary the key and its storage."""
+"""The workload and the metamorphic test cases of the double-refund incident.
+
+In this incident, a refund service crashes before responding, and the retry refunds twice.
+
+Workload: 20 cancelled orders with two refunds each.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary the key and its
+storage.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +32,7 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     ]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="results stored in memory",

@@ -1,6 +1,10 @@
 """The travel agency: it publishes booking requests at a steady pace, then waits until all bookings are settled.
 
-It is the same in both variants. It only publishes requests; the subscribers are responsible for completing them.
+Runs as the process `agent` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
+flight is never refunded.
+
+This process is the same in both variants. It only publishes requests; the subscribers are responsible for completing
+them.
 
 Process args: `bookings` (each with `id` and `cents`), `every_ms` (the interval between requests), `look_ms` (the
 interval between status polls).

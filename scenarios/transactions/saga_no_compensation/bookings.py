@@ -1,5 +1,8 @@
 """A SQLite store of numbered places (seats or rooms), used by the airline and the hotel.
 
+Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
+refunded.
+
 Invariants:
 - A booking's outcome, its place and its ledger entry commit in one transaction.
 - With `once`, a repeated request gets the existing outcome, and a cancelled booking stays cancelled. Without it, each
@@ -38,7 +41,7 @@ class Bookings:
         self._places = places
 
     async def ledger(self, process: Process) -> Ledger:
-        """Open the process's ledger and append any entries that were committed but not recorded before a crash."""
+        """Open the process's ledger, and append the entries that a crash left in the database but not in the ledger."""
         return await ledger_outbox.open_ledger(process, self._db)
 
     def book(self, booking: str, *, once: bool) -> tuple[Entry, bool]:
@@ -67,9 +70,11 @@ class Bookings:
             )
 
     def taken(self) -> int:
+        """Return the number of places that are currently booked."""
         return self._count("booked")
 
     def refused(self) -> int:
+        """Return the number of requests that were rejected because no place was free."""
         return self._count("refused")
 
     def close(self) -> None:

@@ -1,5 +1,8 @@
 """The airline: it charges the customer through payd, issues tickets and cancels them. It never runs out of seats.
 
+Runs as the process `flight` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
+flight is never refunded.
+
 Broken (choreography): it subscribes to booking requests and publishes an event for each booked flight. Fixed: the
 orchestrator calls it, and repeated steps are idempotent.
 """
@@ -31,6 +34,8 @@ async def main(process: Process) -> None:
 
 
 class Flight:
+    """The airline's RPC handlers and its subscriber for booking requests."""
+
     def __init__(self, process: Process, bookings: Bookings, ledger: Ledger, payd: Caller) -> None:
         self._process = process
         self._bookings = bookings
@@ -42,6 +47,7 @@ class Flight:
         await bus.publish(journey.FLIGHT_BOOKED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Charge the customer and issue a ticket."""
         await journey.call_payd(self._process, self._payd, "charge", booking)
         entry, _ = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
         await entry.append_to(self._ledger)

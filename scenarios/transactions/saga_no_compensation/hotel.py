@@ -1,5 +1,8 @@
 """The hotel: it assigns rooms until it is full, then rejects bookings.
 
+Runs as the process `hotel` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
+flight is never refunded.
+
 Broken (choreography): it subscribes to booked flights and publishes an event for each rejection. Fixed: the
 orchestrator calls it, and repeated steps are idempotent.
 
@@ -32,6 +35,8 @@ async def main(process: Process) -> None:
 
 
 class Hotel:
+    """The hotel's RPC handlers and its subscriber for booked flights."""
+
     def __init__(self, process: Process, bookings: Bookings, ledger: Ledger) -> None:
         self._process = process
         self._bookings = bookings
@@ -43,6 +48,7 @@ class Hotel:
             await bus.publish(journey.ROOM_REFUSED, booking)
 
     async def book(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Assign a room. Respond with 409 if the hotel is full."""
         entry, has_room = self._bookings.book(booking["id"], once=journey.has_idempotent_steps(self._process))
         await entry.append_to(self._ledger)
         return (OK if has_room else journey.FULL), {}

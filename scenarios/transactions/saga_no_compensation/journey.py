@@ -1,5 +1,8 @@
 """Code that the booking saga's services share: bus topics, the subscriber loop and payment calls.
 
+Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
+refunded.
+
 With `style=choreography` (broken), each service subscribes to events and publishes its results. With
 `style=orchestrator` (fixed), only the orchestrator subscribes, and it calls the services directly.
 """

@@ -1,10 +1,15 @@
-"""Oracle: check each booking across the ledgers of payd, the airline and the hotel.
+"""Oracle: check each booking across the ledgers of the payment service (payd), the airline and the hotel.
+
+Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
+refunded.
+
+The process `comp` is the compensator, which refunds and cancels flights. `coord` is the saga coordinator.
 
 Violations: a customer is charged without a room, is refunded but keeps a ticket, or has a room without a paid flight; a
 charge, refund, ticket or room is duplicated; or a seat or room is assigned to two bookings.
 
-Coverage: the hotel rejected exactly the bookings beyond its capacity, all while the compensator was down, and `coord`
-crashed between a rejection and its compensation.
+Coverage (required for a conclusive run): the hotel rejected exactly the bookings beyond its capacity, all while the
+compensator was down, and `coord` crashed between a rejection and its compensation.
 """
 
 from __future__ import annotations
@@ -20,35 +25,35 @@ GRACE_S = 5.0  # time allowed for sagas to finish after the last fault
 
 
 @dataclass
-class Booking:
+class BookingRecords:
     """One booking's records from the three ledgers."""
 
-    charged: list[Line] = field(default_factory=list)
-    refunded: list[Line] = field(default_factory=list)
-    ticketed: list[Line] = field(default_factory=list)
-    cancelled: list[Line] = field(default_factory=list)
-    roomed: list[Line] = field(default_factory=list)
-    refused: list[Line] = field(default_factory=list)
+    charges: list[Line] = field(default_factory=list)
+    refunds: list[Line] = field(default_factory=list)
+    tickets: list[Line] = field(default_factory=list)
+    cancellations: list[Line] = field(default_factory=list)
+    rooms: list[Line] = field(default_factory=list)
+    rejections: list[Line] = field(default_factory=list)
 
 
-_KINDS = {
-    ("payd", "charged"): "charged",
-    ("payd", "refunded"): "refunded",
-    ("flight", "booked"): "ticketed",
-    ("flight", "cancelled"): "cancelled",
-    ("hotel", "booked"): "roomed",
-    ("hotel", "refused"): "refused",
+_ATTRIBUTE_BY_RECORD_KIND = {
+    ("payd", "charged"): "charges",
+    ("payd", "refunded"): "refunds",
+    ("flight", "booked"): "tickets",
+    ("flight", "cancelled"): "cancellations",
+    ("hotel", "booked"): "rooms",
+    ("hotel", "refused"): "rejections",
 }
 
 
 def judge(records: Records, params: Params) -> Judgement:
     """Check that every booking was either completed or fully compensated."""
     expected = [booking["id"] for booking in records.truth()["workload"]]
-    bookings = _bookings(records)
-    rejections = [line for recorded in bookings.values() for line in recorded.refused]
-    rejected = {booking for booking, recorded in bookings.items() if recorded.refused}
+    bookings = _group_by_booking(records)
+    rejections = [line for recorded in bookings.values() for line in recorded.rejections]
+    rejected = {booking for booking, recorded in bookings.items() if recorded.rejections}
     settled = bool(records.trace("agent", "agent.settled"))
-    handled = {booking for booking, recorded in bookings.items() if recorded.roomed or recorded.refused}
+    handled = {booking for booking, recorded in bookings.items() if recorded.rooms or recorded.rejections}
     coverage = {
         "every booking was requested": bool(expected) and set(expected) == _requested_bookings(records),
         "the hotel rejected exactly the bookings beyond its capacity": bool(rejected)
@@ -57,34 +62,36 @@ def judge(records: Records, params: Params) -> Judgement:
         and _all_while_down(records, "comp", rejections),
         "coord crashed between a rejection and its compensation": _crashed_before_compensation(records, bookings),
         "all sagas finished, or had 5 s to finish after the last fault": settled
-        or _grace_s(records) >= GRACE_S * params.scale,
+        or _seconds_after_last_fault(records) >= GRACE_S * params.scale,
     }
     if params.toggles["handler_crash"] == "once" and params.toggles["compensation"] == "on":
-        last = records.last_words("comp", 1)
+        last_event = records.last_words("comp", 1)
         coverage["the compensator crashed between refund and cancellation"] = (
-            last is not None and last["event"] == "comp.refunded_not_cancelled"
+            last_event is not None and last_event["event"] == "comp.refunded_not_cancelled"
         )
     metrics: dict[str, int | float] = {
         "bookings": len(expected),
         "refusals": len(rejected),
-        "refunds": sum(len(recorded.refunded) for recorded in bookings.values()),
+        "refunds": sum(len(recorded.refunds) for recorded in bookings.values()),
         "tries": len(records.trace("coord", "saga.compensating")),
     }
     finished = {"the hotel responded to every booking": set(expected) <= handled}
-    return Judgement((*_violations(expected, bookings), *_shared_places(records)), coverage, metrics, finished=finished)
+    return Judgement(
+        (*_violations(expected, bookings), *_double_assignments(records)), coverage, metrics, finished=finished
+    )
 
 
-def _bookings(records: Records) -> dict[str, Booking]:
-    bookings: dict[str, Booking] = {}
-    for ledger, name in (("payd", "order"), ("flight", "booking"), ("hotel", "booking")):
+def _group_by_booking(records: Records) -> dict[str, BookingRecords]:
+    bookings: dict[str, BookingRecords] = {}
+    for ledger, id_field in (("payd", "order"), ("flight", "booking"), ("hotel", "booking")):
         for line in records.ledger(ledger):
-            recorded = bookings.setdefault(line[name], Booking())
-            if (ledger, line["kind"]) in _KINDS:
-                getattr(recorded, _KINDS[ledger, line["kind"]]).append(line)
+            recorded = bookings.setdefault(line[id_field], BookingRecords())
+            if (ledger, line["kind"]) in _ATTRIBUTE_BY_RECORD_KIND:
+                getattr(recorded, _ATTRIBUTE_BY_RECORD_KIND[ledger, line["kind"]]).append(line)
     return bookings
 
 
-def _violations(expected: list[str], bookings: dict[str, Booking]) -> Iterator[Evidence]:
+def _violations(expected: list[str], bookings: dict[str, BookingRecords]) -> Iterator[Evidence]:
     """Yield each booking's violations. A paid flight is not a violation while the hotel has yet to respond."""
     for booking, recorded in bookings.items():
         if booking not in expected:
@@ -95,32 +102,32 @@ def _violations(expected: list[str], bookings: dict[str, Booking]) -> Iterator[E
                 subjects=(booking,),
             )
             continue
-        paid = len(recorded.charged) - len(recorded.refunded)
-        tickets = len(recorded.ticketed) - len(recorded.cancelled)
-        if paid > 0 and recorded.refused and not recorded.roomed:
+        net_charges = len(recorded.charges) - len(recorded.refunds)
+        valid_tickets = len(recorded.tickets) - len(recorded.cancellations)
+        if net_charges > 0 and recorded.rejections and not recorded.rooms:
             yield _evidence(
                 "charged_without_room",
                 booking,
                 recorded,
                 f"{booking}: charged for a flight, no room, {_describe_refunds(recorded)}",
             )
-        if recorded.refunded and tickets > 0:
+        if recorded.refunds and valid_tickets > 0:
             yield _evidence(
                 "refunded_with_ticket", booking, recorded, f"{booking}: refunded, but the ticket is still valid"
             )
         for rule, action, lines in (
-            ("refunded_twice", "refunded", recorded.refunded),
-            ("charged_twice", "charged", recorded.charged),
-            ("two_tickets", "ticket issued", recorded.ticketed),
-            ("two_rooms", "room booked", recorded.roomed),
+            ("refunded_twice", "refunded", recorded.refunds),
+            ("charged_twice", "charged", recorded.charges),
+            ("two_tickets", "ticket issued", recorded.tickets),
+            ("two_rooms", "room booked", recorded.rooms),
         ):
             if len(lines) > 1:
                 yield _evidence(rule, booking, recorded, f"{booking}: {action} {len(lines)} times")
-        if recorded.roomed and (paid < 1 or tickets < 1):
+        if recorded.rooms and (net_charges < 1 or valid_tickets < 1):
             yield _evidence("room_without_flight", booking, recorded, f"{booking}: room booked without a paid flight")
 
 
-def _shared_places(records: Records) -> Iterator[Evidence]:
+def _double_assignments(records: Records) -> Iterator[Evidence]:
     """Yield places that two bookings hold at once, and nonexistent rooms. A cancelled place may be reassigned."""
     for service, place_kind in (("flight", "seat"), ("hotel", "room")):
         holders: dict[int, Line] = {}
@@ -129,10 +136,10 @@ def _shared_places(records: Records) -> Iterator[Evidence]:
                 for place in line["places"]:
                     holders.pop(place, None)
             elif line["kind"] == "booked":
-                before = holders.setdefault(line["place"], line)
-                if before is not line:
-                    text = f"{place_kind} {line['place']}: assigned to both {before['booking']} and {line['booking']}"
-                    yield Evidence(f"{place_kind}_shared", (before.where, line.where), text, subjects=())
+                holder = holders.setdefault(line["place"], line)
+                if holder is not line:
+                    text = f"{place_kind} {line['place']}: assigned to both {holder['booking']} and {line['booking']}"
+                    yield Evidence(f"{place_kind}_shared", (holder.where, line.where), text, subjects=())
                 if place_kind == "room" and line["place"] > ROOMS:
                     yield Evidence(
                         "no_such_room",
@@ -142,26 +149,24 @@ def _shared_places(records: Records) -> Iterator[Evidence]:
                     )
 
 
-def _evidence(rule: str, booking: str, recorded: Booking, text: str) -> Evidence:
+def _evidence(rule: str, booking: str, recorded: BookingRecords, text: str) -> Evidence:
     return Evidence(rule, tuple(line.where for line in _lines_of_booking(recorded)), text, subjects=(booking,))
 
 
-def _describe_refunds(recorded: Booking) -> str:
+def _describe_refunds(recorded: BookingRecords) -> str:
     return (
-        "no refund"
-        if not recorded.refunded
-        else f"{len(recorded.charged)} charges and {len(recorded.refunded)} refunds"
+        "no refund" if not recorded.refunds else f"{len(recorded.charges)} charges and {len(recorded.refunds)} refunds"
     )
 
 
-def _lines_of_booking(recorded: Booking) -> list[Line]:
+def _lines_of_booking(recorded: BookingRecords) -> list[Line]:
     return [
-        *recorded.charged,
-        *recorded.ticketed,
-        *recorded.roomed,
-        *recorded.refused,
-        *recorded.refunded,
-        *recorded.cancelled,
+        *recorded.charges,
+        *recorded.tickets,
+        *recorded.rooms,
+        *recorded.rejections,
+        *recorded.refunds,
+        *recorded.cancellations,
     ]
 
 
@@ -182,7 +187,7 @@ def _all_while_down(records: Records, process: str, lines: list[Line]) -> bool:
     return bool(deaths) and len(births) > 1 and all(deaths[0] < line["mono_ns"] < births[1] for line in lines)
 
 
-def _crashed_before_compensation(records: Records, bookings: dict[str, Booking]) -> bool:
+def _crashed_before_compensation(records: Records, bookings: dict[str, BookingRecords]) -> bool:
     """Return whether `coord` crashed after the last rejection that it saw and before that booking's refund."""
     deaths = records.deaths("coord", killed=True)
     rejections_seen = [
@@ -192,17 +197,17 @@ def _crashed_before_compensation(records: Records, bookings: dict[str, Booking])
     ]
     if not rejections_seen:
         return False
-    recorded = bookings.get(rejections_seen[-1]["booking"], Booking())
-    before = Counter(line["kind"] for line in _lines_of_booking(recorded) if line["mono_ns"] < deaths[0])
-    return before["refused"] > 0 and before["refunded"] == 0
+    recorded = bookings.get(rejections_seen[-1]["booking"], BookingRecords())
+    kinds_before_crash = Counter(line["kind"] for line in _lines_of_booking(recorded) if line["mono_ns"] < deaths[0])
+    return kinds_before_crash["refused"] > 0 and kinds_before_crash["refunded"] == 0
 
 
-def _grace_s(records: Records) -> float:
+def _seconds_after_last_fault(records: Records) -> float:
     """Return the seconds from the end of the last fault to the next process exit."""
     healed_ns = [line["mono_ns"] for line in records.faults() if line.get("phase") == "ended"]
-    ends = [
+    exits_ns = [
         line["mono_ns"]
         for line in records.supervisor()
         if healed_ns and line["event"] == "exited" and line["mono_ns"] > healed_ns[-1]
     ]
-    return (min(ends) - healed_ns[-1]) / 1e9 if ends else 0.0
+    return (min(exits_ns) - healed_ns[-1]) / 1e9 if exits_ns else 0.0

@@ -1,4 +1,12 @@
-"""Workload (30 bookings for 18 rooms) and metamorphic cases that vary how compensations are delivered and retried."""
+"""The workload and the metamorphic test cases of the saga-no-compensation incident.
+
+In this incident, a travel booking fails at the hotel and the flight is never refunded.
+
+Workload: 30 bookings for 18 rooms.
+
+A metamorphic case reruns the incident with other settings and predicts the verdict. The cases vary how compensations
+are delivered and retried.
+"""
 
 from __future__ import annotations
 
@@ -9,9 +17,9 @@ from scenarios.model import Metamorphic
 
 BOOKINGS = 30
 ROOMS = 18
-REFUSED = BOOKINGS - ROOMS
+REJECTED_BOOKINGS = BOOKINGS - ROOMS
 
-_PERSISTENT = {"compensation": "on", "delivery": "qos1-persistent"}
+_DURABLE_COMPENSATION = {"compensation": "on", "delivery": "qos1-persistent"}
 
 
 def workload(rng: random.Random) -> list[dict[str, Any]]:
@@ -19,26 +27,25 @@ def workload(rng: random.Random) -> list[dict[str, Any]]:
     return [{"id": f"booking-{i:02}", "cents": rng.randrange(5_000, 60_000)} for i in range(1, BOOKINGS + 1)]
 
 
-# Each case reruns the broken variant (or the fixed one, with base="canonical") with different settings. `expect` is the
-# required verdict, and `min_v` the minimum number of violations.
+# Each case starts from the broken variant, or from the fixed one with base="canonical".
 METAMORPHIC = (
     Metamorphic(
         name="compensation with QoS 0",
         overrides={"compensation": "on"},
         expect="FAIL",
-        min_v=REFUSED,
+        min_v=REJECTED_BOOKINGS,
         why="events published while the compensator is down are never redelivered",
     ),
     Metamorphic(
         name="compensation with Redis pub/sub",
         overrides={"compensation": "on", "bus": "redis"},
         expect="FAIL",
-        min_v=REFUSED,
+        min_v=REJECTED_BOOKINGS,
         why="pub/sub also delivers only to connected subscribers",
     ),
     Metamorphic(
         name="persistent session without a handler crash",
-        overrides=_PERSISTENT,
+        overrides=_DURABLE_COMPENSATION,
         expect="PASS",
         why=(
             "the broker retains the missed events, and early acknowledgment is harmless while the handler keeps running"
@@ -46,20 +53,20 @@ METAMORPHIC = (
     ),
     Metamorphic(
         name="acknowledge before handling",
-        overrides=_PERSISTENT | {"handler_crash": "once"},
+        overrides=_DURABLE_COMPENSATION | {"handler_crash": "once"},
         expect="FAIL",
         min_v=1,
         why="the crash loses messages that the library already acknowledged, and the broker does not redeliver them",
     ),
     Metamorphic(
         name="acknowledge after handling, idempotent",
-        overrides=_PERSISTENT | {"handler_crash": "once", "ack": "after", "idempotent_steps": "on"},
+        overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after", "idempotent_steps": "on"},
         expect="PASS",
         why="the message is redelivered, and completed steps are not repeated",
     ),
     Metamorphic(
         name="acknowledge after handling, not idempotent",
-        overrides=_PERSISTENT | {"handler_crash": "once", "ack": "after"},
+        overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after"},
         expect="FAIL",
         min_v=1,
         why="the message is redelivered, and the refund is issued a second time",
@@ -69,7 +76,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"retry_until_confirmed": "off"},
         expect="FAIL",
-        min_v=REFUSED,
+        min_v=REJECTED_BOOKINGS,
         why="the orchestrator sends its only compensation request while the compensator is down",
     ),
     Metamorphic(
@@ -77,7 +84,7 @@ METAMORPHIC = (
         base="canonical",
         overrides={"compensation": "off"},
         expect="FAIL",
-        min_v=REFUSED,
+        min_v=REJECTED_BOOKINGS,
         why="the saga has no compensation step, so it ends without a refund",
     ),
     Metamorphic(

@@ -1,5 +1,8 @@
 """A saga state machine, without I/O: run steps until one is rejected, then compensate in reverse order.
 
+Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
+refunded.
+
 Invariants:
 - The next action depends only on the plan and the saga's state, so any orchestrator can resume from the log.
 - A compensation stays pending until it is confirmed, or until the orchestrator abandons it and marks the saga `stuck`.

@@ -1,5 +1,8 @@
 """The orchestrator's saga log (fixed variant): one key per saga in the replicated store, one transaction per step.
 
+Part of the saga-no-compensation incident, in which a travel booking fails at the hotel and the flight is never
+refunded.
+
 Invariants:
 - A state only replaces its previous version. Of two competing orchestrators, one gets `SagaConflict` and stops.
 - A write with an unknown outcome is retried or read back before the saga continues.
@@ -43,19 +46,19 @@ class SagaLog:
         key = self._prefix + saga.id
         text = msgspec.json.encode(saga).decode()
         version_matches = Compare(key, "version", "=", saga.version)
-        may_be_ours = False
+        had_unknown_outcome = False
         while True:
             try:
                 if (await self._kv.txn((version_matches,), (Put(key, text),))).succeeded:
                     return
                 stored = await self._kv.get(key)
-                if may_be_ours and stored is not None and stored.value == text:
+                if had_unknown_outcome and stored is not None and stored.value == text:
                     return  # an earlier attempt succeeded, but its response was lost
                 raise SagaConflict(f"saga {saga.id} was updated by another writer (expected version {saga.version})")
             except Refused:
                 pass  # the write had no effect, so retry
             except OutcomeUnknown:
-                may_be_ours = True
+                had_unknown_outcome = True
             await asyncio.sleep(_RETRY_S)
 
     async def unfinished(self) -> list[Saga]:

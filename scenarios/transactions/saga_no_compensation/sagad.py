@@ -1,5 +1,8 @@
 """The saga coordinator: an orchestrator in the fixed variant, and a passive observer in the broken choreography.
 
+Runs as the process `coord` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
+flight is never refunded.
+
 Invariants of the orchestrator:
 - With `ack=after`, a request is acknowledged only once its saga is in the log, so a crash cannot lose it.
 - After a restart, every unfinished saga in the log is resumed.
@@ -29,14 +32,15 @@ from scenarios.transactions.saga_no_compensation.saga import (
 )
 from scenarios.transactions.saga_no_compensation.saga_log import SagaConflict, SagaLog
 
-_CALLS = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo_flight": ("comp", "undo")}
+# Step or compensation -> (service, RPC method)
+_RPC_BY_ACTION = {"flight": ("flight", "book"), "room": ("hotel", "book"), "undo_flight": ("comp", "undo")}
 
 
 async def main(process: Process) -> None:
     async with journey.open_journey_bus(process) as bus:
         if journey.is_choreography(process):
             await journey.listen(
-                process, bus, journey.ROOM_REFUSED, lambda booking: _wait_at_failure_point(process, booking["id"])
+                process, bus, journey.ROOM_REFUSED, lambda booking: _hit_rejection_failpoint(process, booking["id"])
             )
         log = SagaLog(await open_kv(process, "kv"), process.key_prefix)
         orchestrator = Orchestrator(process, log)
@@ -44,7 +48,7 @@ async def main(process: Process) -> None:
         await journey.listen(process, bus, journey.REQUESTED, orchestrator.begin)
 
 
-async def _wait_at_failure_point(process: Process, booking: str) -> None:
+async def _hit_rejection_failpoint(process: Process, booking: str) -> None:
     """Hit the failpoint between learning of a rejected room and compensating the flight."""
     await process.failpoint("saga.after_fail_before_compensate", booking=booking)
 
@@ -55,9 +59,10 @@ class Orchestrator:
     def __init__(self, process: Process, log: SagaLog) -> None:
         self._process = process
         self._log = log
-        self._services = {name: Caller(process.socket_of(name)) for name, _ in _CALLS.values()}
+        self._services = {service: Caller(process.socket_of(service)) for service, _ in _RPC_BY_ACTION.values()}
 
     async def begin(self, booking: dict[str, Any]) -> None:
+        """Log and start the saga for a booking request. A duplicate request is ignored."""
         saga = Saga(booking["id"], booking)
         if await self._log.begin(saga):
             self._process.tasks.create_task(self._drive(saga))
@@ -74,7 +79,7 @@ class Orchestrator:
                 next_state = await self._perform(saga, action)
                 await self._log.write(next_state)
                 if saga.phase == "forward" and next_state.phase in ("undoing", "undone"):
-                    await _wait_at_failure_point(self._process, saga.id)
+                    await _hit_rejection_failpoint(self._process, saga.id)
                 saga = next_state
         except SagaConflict:
             self._process.trace("saga.overtaken", booking=saga.id)
@@ -88,23 +93,25 @@ class Orchestrator:
 
     async def _perform(self, saga: Saga, action: str) -> Saga:
         """Run one step or compensation and return the saga's next state."""
-        name, method = _CALLS[action]
+        service, method = _RPC_BY_ACTION[action]
         if saga.phase == "undoing":
             return (
-                confirm_action(self._plan(saga), saga) if await self._compensate(saga, name, method) else abandon(saga)
+                confirm_action(self._plan(saga), saga)
+                if await self._compensate(saga, service, method)
+                else abandon(saga)
             )
-        response = await self._services[name].call_until_answered(method, **saga.args)
+        response = await self._services[service].call_until_answered(method, **saga.args)
         plan = self._plan(saga)  # read after the call, since compensation may have been enabled meanwhile
         return reject_step(plan, saga) if response.status == journey.FULL else confirm_action(plan, saga)
 
-    async def _compensate(self, saga: Saga, name: str, method: str) -> bool:
+    async def _compensate(self, saga: Saga, service: str, method: str) -> bool:
         """Request a compensation and return whether it was confirmed."""
         tries = 0
         while True:
             tries += 1
             self._process.trace("saga.compensating", booking=saga.id, tries=tries)
             try:
-                await self._services[name].call(method, within_ms=self._process.args["patience_ms"], **saga.args)
+                await self._services[service].call(method, within_ms=self._process.args["patience_ms"], **saga.args)
             except (Unreached, OutcomeUnknown):
                 if self._process.toggle("retry_until_confirmed") == "off":
                     return False

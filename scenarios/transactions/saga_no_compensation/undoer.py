@@ -1,7 +1,11 @@
 """The flight compensator: it refunds the payment, then cancels the ticket.
 
-It is stateless, so it forwards a repeated request again. Broken (choreography): it subscribes to room rejections and
-ignores them while `compensation` is off. Fixed: the orchestrator calls it until the compensation is confirmed.
+Runs as the process `comp` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
+flight is never refunded.
+
+This process is stateless, so it forwards a repeated request again. Broken (choreography): it subscribes to room
+rejections and ignores them while `compensation` is off. Fixed: the orchestrator calls it until the compensation is
+confirmed.
 """
 
 from __future__ import annotations
@@ -23,6 +27,8 @@ async def main(process: Process) -> None:
 
 
 class Compensator:
+    """The compensator's RPC handler and its subscriber for room rejections."""
+
     def __init__(self, process: Process, payd: Caller, flight: Caller) -> None:
         self._process = process
         self._payd = payd
@@ -35,6 +41,7 @@ class Compensator:
             self._process.trace("comp.ignored", booking=booking["id"])
 
     async def undo(self, booking: dict[str, Any]) -> tuple[int, dict[str, Any]]:
+        """Refund the payment and cancel the ticket, with a failpoint between the two."""
         await journey.call_payd(self._process, self._payd, "refund", booking)
         await self._process.failpoint("comp.refunded_not_cancelled", booking=booking["id"])
         await self._flight.call_until_answered("cancel", **booking)

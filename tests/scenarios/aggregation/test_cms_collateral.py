@@ -15,11 +15,11 @@ SLUG = "cms-collateral"
 @pytest.mark.slow
 def test_broken_rejects_one_visitor_in_eight_and_fixed_only_abusers(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
+    broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]
     # The count varies slightly, because visitor and abuser requests interleave.
     assert 180 <= broken["visitors_refused"] <= 205
-    assert (broken["abusers_refused"], canonical["abusers_refused"]) == (10, 10)
-    assert (canonical["visitors_refused"], canonical["partners_refused"]) == (0, 0)
+    assert (broken["abusers_refused"], fixed["abusers_refused"]) == (10, 10)
+    assert (fixed["visitors_refused"], fixed["partners_refused"]) == (0, 0)
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ CALLERS = [
 PARTNER, ABUSER, ANN, BOB = (caller["ip"] for caller in CALLERS)
 
 
-class Books:
+class RecordBuilder:
     """The clients' histories, with one pipeline per caller, and the origin's ledger."""
 
     def __init__(self) -> None:
@@ -32,32 +32,40 @@ class Books:
     def send(self, client: str, at: int, ip: str, count: int, refused: int = 0) -> None:
         requests = [f"{ip}-{self._sent + number}" for number in range(count)]
         self._sent += count
-        lines, whose = self.histories[client], {"gateway": "edge", "user": ip}
+        lines, sender = self.histories[client], {"gateway": "edge", "user": ip}
         line = {"index": len(lines), "time": at, "f": "send"}
-        lines.append({**line, "type": "invoke", "value": {**whose, "requests": requests}})
-        lines.append({**line, "type": "ok", "value": {**whose, "refused": refused, "served": count - refused}})
-        if passed := requests[refused:]:
-            self.ledger.append({"kind": "served", "user": ip, "requests": passed})
+        lines.append({**line, "type": "invoke", "value": {**sender, "requests": requests}})
+        lines.append({**line, "type": "ok", "value": {**sender, "refused": refused, "served": count - refused}})
+        if admitted := requests[refused:]:
+            self.ledger.append({"kind": "served", "user": ip, "requests": admitted})
 
 
-def books(
-    *, ann: int = 0, bob: int = 0, partner: int = 0, abuser: int = 300, asked: int = 300, again_at: int = 30
-) -> Books:
-    """Build records with the given rejection counts. `asked` is the partner's request count."""
-    found = Books()
-    found.send("visitors", 10, ANN, 6)
-    found.send("visitors", 10, BOB, 1)
-    if asked:
-        found.send("partners", 20, PARTNER, asked, partner)
-    found.send("abusers", 20, ABUSER, 400, abuser)
-    found.send("again", again_at, ANN, 6, ann)
-    found.send("again", again_at, BOB, 2, bob)
-    return found
+def build_records(
+    *,
+    ann: int = 0,
+    bob: int = 0,
+    partner: int = 0,
+    abuser: int = 300,
+    partner_requests: int = 300,
+    return_time: int = 30,
+) -> RecordBuilder:
+    """Build records with the given rejection counts. `partner_requests` is the partner's request count."""
+    builder = RecordBuilder()
+    builder.send("visitors", 10, ANN, 6)
+    builder.send("visitors", 10, BOB, 1)
+    if partner_requests:
+        builder.send("partners", 20, PARTNER, partner_requests, partner)
+    builder.send("abusers", 20, ABUSER, 400, abuser)
+    builder.send("again", return_time, ANN, 6, ann)
+    builder.send("again", return_time, BOB, 2, bob)
+    return builder
 
 
-def run(root: Path, told: Books, *, error: float = 60.0, alarm: int | None = None, done: bool = True) -> Outcome:
-    histories = {f"history_{name}": lines for name, lines in told.histories.items()}
-    run_dir(root, "cms-collateral", "canonical", {}, CALLERS, ledger_origin=told.ledger, **histories)
+def run(
+    root: Path, builder: RecordBuilder, *, error: float = 60.0, alarm: int | None = None, done: bool = True
+) -> Outcome:
+    histories = {f"history_{name}": lines for name, lines in builder.histories.items()}
+    run_dir(root, "cms-collateral", "canonical", {}, CALLERS, ledger_origin=builder.ledger, **histories)
     levels = [
         {"event": "sketch.level", "total": total, "error": error * total / 200, "fill": 0.5} for total in (100, 200)
     ]
@@ -68,25 +76,25 @@ def run(root: Path, told: Books, *, error: float = 60.0, alarm: int | None = Non
 
 
 def test_rejecting_only_abusers_passes(tmp_path: Path) -> None:
-    outcome = run(tmp_path, books())
+    outcome = run(tmp_path, build_records())
     assert outcome.verdict == "PASS", outcome
     assert (outcome.metrics["abusers_refused"], outcome.metrics["visitors_refused"]) == (1, 0)
 
 
 def test_visitor_rejected_repeatedly_counts_once(tmp_path: Path) -> None:
-    outcome = run(tmp_path, books(ann=6, bob=1))
+    outcome = run(tmp_path, build_records(ann=6, bob=1))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"visitor_refused": 2})
     assert outcome.metrics["pages_refused"] == 7
 
 
 def test_partner_may_use_its_full_quota(tmp_path: Path) -> None:
-    assert run(tmp_path, books(partner=1)).violations.by_rule == {"partner_refused": 1}
+    assert run(tmp_path, build_records(partner=1)).violations.by_rule == {"partner_refused": 1}
 
 
 def test_abuser_may_use_the_quota_of_two_adjacent_windows(tmp_path: Path) -> None:
-    assert run(tmp_path / "within", books(abuser=200)).verdict == "PASS"
-    assert run(tmp_path / "beyond", books(abuser=199)).violations.by_rule == {"abuser_let_through": 1}
-    assert run(tmp_path / "no limit", books(abuser=0)).verdict == "FAIL"
+    assert run(tmp_path / "within", build_records(abuser=200)).verdict == "PASS"
+    assert run(tmp_path / "beyond", build_records(abuser=199)).violations.by_rule == {"abuser_let_through": 1}
+    assert run(tmp_path / "no limit", build_records(abuser=0)).verdict == "FAIL"
 
 
 @pytest.mark.parametrize(
@@ -95,24 +103,24 @@ def test_abuser_may_use_the_quota_of_two_adjacent_windows(tmp_path: Path) -> Non
 def test_alarm_must_fire_only_above_the_threshold(
     tmp_path: Path, error: float, alarm: int | None, verdict: str
 ) -> None:
-    assert run(tmp_path, books(), error=error, alarm=alarm).verdict == verdict
+    assert run(tmp_path, build_records(), error=error, alarm=alarm).verdict == verdict
 
 
 @pytest.mark.parametrize(
-    ("told", "done"),
-    [(books(asked=0), True), (books(again_at=15), True), (books(), False)],
-    ids=["no partners", "too early", "not at its end"],
+    ("builder", "done"),
+    [(build_records(partner_requests=0), True), (build_records(return_time=15), True), (build_records(), False)],
+    ids=["no partners", "too early", "unfinished"],
 )
-def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, told: Books, done: bool) -> None:
-    assert run(tmp_path, told, done=done).verdict == "VACUOUS"
+def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, builder: RecordBuilder, done: bool) -> None:
+    assert run(tmp_path, builder, done=done).verdict == "VACUOUS"
 
 
 def test_duplicate_or_missing_ledger_records_are_vacuous(tmp_path: Path) -> None:
     for name, change in {
         "twice": lambda lines: lines * 2,
-        "not": lambda _lines: [],
+        "missing": lambda _lines: [],
         "one less": lambda lines: lines[1:],
     }.items():
-        told = books()
-        told.ledger = change(told.ledger)
-        assert run(tmp_path / name, told).verdict != "PASS", name
+        builder = build_records()
+        builder.ledger = change(builder.ledger)
+        assert run(tmp_path / name, builder).verdict != "PASS", name

@@ -15,19 +15,19 @@ SLUG = "hll-bad-merge"
 @pytest.mark.slow
 def test_broken_total_is_40_percent_low_and_fixed_is_correct(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
+    broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]
     assert broken["percent_off"] == -41.3
     assert abs(broken["sum_of_parts"] - 60_000) < 600
-    assert abs(canonical["percent_off"]) < 2.5
+    assert abs(fixed["percent_off"]) < 2.5
 
 
 @pytest.mark.slow
 def test_different_seeds_only_inflate_the_total(real_runs: RealRuns) -> None:
-    off = {
+    error_percent = {
         key: outcome["metrics"].get("percent_off") for key, outcome in outcomes_by_overrides(real_runs, SLUG).items()
     }
-    assert abs(off["precision=14"]) < 2.5
-    assert off["overlap=3 precision=14"] > 180
-    assert off["merge=pfmerge overlap=3 precision=14"] > 180
-    assert off["merge=checked"] is None
-    assert off["merge=pfmerge"] is None
+    assert abs(error_percent["precision=14"]) < 2.5
+    assert error_percent["overlap=3 precision=14"] > 180
+    assert error_percent["merge=pfmerge overlap=3 precision=14"] > 180
+    assert error_percent["merge=checked"] is None
+    assert error_percent["merge=pfmerge"] is None

@@ -19,8 +19,8 @@ def published(users: int) -> Lines:
     return [{"kind": "published", "users": users, "parts": 60_000, "shards": 10}]
 
 
-BORN: Lines = [{"mono_ns": 1, "process": "merger", "event": "started"}]
-REFUSED: Lines = [{"kind": "refused", "why": "", "shards": 10}]
+MERGER_STARTED: Lines = [{"mono_ns": 1, "process": "merger", "event": "started"}]
+MERGE_REJECTED: Lines = [{"kind": "refused", "why": "", "shards": 10}]
 
 
 def run(
@@ -40,7 +40,7 @@ def run(
         line = {"index": number, "time": number, "f": "count"}
         history.append({**line, "type": "invoke", "value": {"shard": shard["shard"], "users": users}})
         history.append({**line, "type": "ok", "value": {"shard": shard["shard"], "counted": len(users)}})
-    records = {"supervisor": BORN, "ledger_merger": ledger} if ledger is not None else {}
+    records = {"supervisor": MERGER_STARTED, "ledger_merger": ledger} if ledger is not None else {}
     run_dir(root, "hll-bad-merge", variant, {}, SHARDS, history_users=history, **records)
     write_ending(root, done=done)
     return judged(root)
@@ -50,8 +50,8 @@ def run(
 def test_tolerance_is_three_standard_errors_of_the_smallest_sketch(
     tmp_path: Path, variant: str, within: int, beyond: int
 ) -> None:
-    for off, verdict in ((0, "PASS"), (within, "PASS"), (-within, "PASS"), (beyond, "FAIL"), (-beyond, "FAIL")):
-        assert run(tmp_path / str(off), published(60_000 + off), variant=variant).verdict == verdict, off
+    for error, verdict in ((0, "PASS"), (within, "PASS"), (-within, "PASS"), (beyond, "FAIL"), (-beyond, "FAIL")):
+        assert run(tmp_path / str(error), published(60_000 + error), variant=variant).verdict == verdict, error
 
 
 def test_low_total_is_reported_with_its_record(tmp_path: Path) -> None:
@@ -67,8 +67,8 @@ def test_user_seen_by_two_shards_counts_once(tmp_path: Path) -> None:
 
 
 def test_merge_may_be_rejected_only_for_incompatible_sketches(tmp_path: Path) -> None:
-    assert run(tmp_path / "cause", REFUSED, variant="broken").verdict == "PASS"
-    assert run(tmp_path / "none", REFUSED).verdict == "VACUOUS"
+    assert run(tmp_path / "cause", MERGE_REJECTED, variant="broken").verdict == "PASS"
+    assert run(tmp_path / "none", MERGE_REJECTED).verdict == "VACUOUS"
 
 
 @pytest.mark.parametrize(
@@ -82,10 +82,10 @@ def test_merge_may_be_rejected_only_for_incompatible_sketches(tmp_path: Path) ->
     ],
     ids=[
         "a shard without users",
-        "not at its end",
+        "unfinished",
         "nothing was published",
         "published twice",
-        "its time ran out before the merge",
+        "timed out before the merge",
     ],
 )
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, ledger: Lines | None, shards: int, done: bool) -> None:

@@ -15,9 +15,9 @@ SLUG = "rate-limit-bypass"
 @pytest.mark.slow
 def test_broken_admits_4995_and_fixed_admits_1000(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"]["metrics"], pair["canonical"]["metrics"]
+    broken, fixed = pair["broken"]["metrics"], pair["canonical"]["metrics"]
     assert broken == {"mallory_arrived": 4_995, "mallory_refused": 0, "carol_arrived": 400, "carol_refused": 0}
-    assert canonical == {"mallory_arrived": 1_000, "mallory_refused": 3_995, "carol_arrived": 400, "carol_refused": 0}
+    assert fixed == {"mallory_arrived": 1_000, "mallory_refused": 3_995, "carol_arrived": 400, "carol_refused": 0}
 
 
 @pytest.mark.slow

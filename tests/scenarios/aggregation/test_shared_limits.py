@@ -9,10 +9,10 @@ from typing import Any, cast
 import pytest
 
 from cluster.backends.redis.client import RedisClient
-from scenarios.aggregation.rate_limit_bypass.central import CentralCounter, CentralSlidingLog
-from scenarios.aggregation.rate_limit_bypass.leased import LeasedLimiter
-from scenarios.aggregation.rate_limit_bypass.shared import CountersUnavailable, FailModeLimiter, SharedCounts
-from scenarios.aggregation.rate_limit_bypass.synced import SyncedLimiter
+from scenarios.aggregation.rate_limit_bypass.central_limiter import CentralCounter, CentralSlidingLog
+from scenarios.aggregation.rate_limit_bypass.leased_limiter import LeasedLimiter
+from scenarios.aggregation.rate_limit_bypass.shared_counters import CountersUnavailable, FailModeLimiter, SharedCounters
+from scenarios.aggregation.rate_limit_bypass.synced_limiter import SyncedLimiter
 from scenarios.kit.limiter import Limit, Limiter
 
 pytestmark = pytest.mark.processes
@@ -20,37 +20,37 @@ pytestmark = pytest.mark.processes
 LIMIT = Limit(100, 60_000.0)
 
 
-async def nothing() -> None:
+async def no_op() -> None:
     pass
 
 
-def central(
-    counts: SharedCounts, *, atomic: bool = True, counted: Callable[[], Awaitable[None]] = nothing
+def build_central_counter(
+    counters: SharedCounters, *, atomic: bool = True, after_first_increment: Callable[[], Awaitable[None]] = no_op
 ) -> CentralCounter:
-    return CentralCounter(counts, LIMIT, lambda: atomic, counted)
+    return CentralCounter(counters, LIMIT, lambda: atomic, after_first_increment)
 
 
-KINDS: dict[str, Callable[[SharedCounts], Limiter]] = {
-    "count": central,
-    "log": lambda counts: CentralSlidingLog(counts, LIMIT),
-    "leased": lambda counts: LeasedLimiter(counts, LIMIT, 15),
+LIMITERS: dict[str, Callable[[SharedCounters], Limiter]] = {
+    "count": build_central_counter,
+    "log": lambda counters: CentralSlidingLog(counters, LIMIT),
+    "leased": lambda counters: LeasedLimiter(counters, LIMIT, 15),
 }
 
 
-@pytest.mark.parametrize("kind", list(KINDS))
+@pytest.mark.parametrize("kind", list(LIMITERS))
 async def test_five_gateways_together_admit_exactly_the_limit(port: RedisClient, kind: str) -> None:
-    gateways = [KINDS[kind](SharedCounts(port, "run:", 20_000.0)) for _ in range(5)]
+    gateways = [LIMITERS[kind](SharedCounters(port, "run:", 20_000.0)) for _ in range(5)]
 
-    async def lane(gateway: Limiter) -> int:
+    async def count_admitted(gateway: Limiter) -> int:
         return sum([await gateway.admit("ann", 0.0) for _ in range(60)])
 
-    assert sum(await asyncio.gather(*(lane(gateway) for gateway in gateways))) == LIMIT.requests
+    assert sum(await asyncio.gather(*(count_admitted(gateway) for gateway in gateways))) == LIMIT.requests
     assert await gateways[0].admit("bob", 0.0)
     assert 0 < await port.left_ms("run:rl:ann") <= LIMIT.period_ms
 
 
 async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: RedisClient) -> None:
-    first, second = (LeasedLimiter(SharedCounts(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
+    first, second = (LeasedLimiter(SharedCounters(port, "run:", 20_000.0), LIMIT, 60) for _ in range(2))
     assert all([await first.admit("ann", 0.0) for _ in range(10)])
     assert await port.get("run:rl:ann") == "60"
     # The remaining quota, not the requested lease size.
@@ -64,43 +64,45 @@ async def test_leased_budget_is_reserved_once_and_expires_with_its_window(port: 
 
 
 async def test_periodic_sync_exceeds_the_limit(port: RedisClient) -> None:
-    gateways = [SyncedLimiter(SharedCounts(port, "run:", 20_000.0), LIMIT) for _ in range(5)]
-    let_through = 0
+    gateways = [SyncedLimiter(SharedCounters(port, "run:", 20_000.0), LIMIT) for _ in range(5)]
+    admitted = 0
     for _ in range(10):
         for gateway in gateways:
-            let_through += sum([await gateway.admit("ann", 0.0) for _ in range(15)])
+            admitted += sum([await gateway.admit("ann", 0.0) for _ in range(15)])
         for gateway in (*gateways, *gateways):
             await gateway.sync(0.0)
-    assert let_through == 150  # 75 twice: each gateway knew of 75 and had room for 25 more
+    assert admitted == 150  # 75 twice: each gateway knew of 75 and had room for 25 more
     assert await port.get("run:rl:ann") == "150"
 
 
 async def test_only_the_atomic_script_sets_the_ttl_with_the_first_increment(port: RedisClient) -> None:
-    left = list[int]()
+    ttls_ms = list[int]()
 
-    async def look() -> None:
-        left.append(await port.left_ms("run:rl:ann"))
+    async def record_ttl() -> None:
+        ttls_ms.append(await port.left_ms("run:rl:ann"))
 
     for atomic in (False, True):
-        await central(SharedCounts(port, "run:", 20_000.0), atomic=atomic, counted=look).admit("ann", 0.0)
+        await build_central_counter(
+            SharedCounters(port, "run:", 20_000.0), atomic=atomic, after_first_increment=record_ttl
+        ).admit("ann", 0.0)
         assert await port.left_ms("run:rl:ann") > 0
         await port.remove(["run:rl:ann"])
-    assert left[0] == -1
-    assert left[1] > 0
+    assert ttls_ms[0] == -1
+    assert ttls_ms[1] > 0
 
 
 @pytest.mark.parametrize("fails_open", [True, False])
 async def test_unresponsive_redis_costs_only_one_timeout(fails_open: bool) -> None:
-    asked = list[str]()
+    requested_keys = list[str]()
 
-    class Deaf:
+    class UnresponsiveRedis:
         async def script(self, _text: str, keys: tuple[str, ...], *_values: Any) -> None:
-            asked.extend(keys)
+            requested_keys.extend(keys)
             await asyncio.get_running_loop().create_future()
 
-    counts = SharedCounts(cast(RedisClient, Deaf()), "run:", 50.0)
-    limiter = FailModeLimiter(central(counts), lambda: fails_open)
+    counters = SharedCounters(cast(RedisClient, UnresponsiveRedis()), "run:", 50.0)
+    limiter = FailModeLimiter(build_central_counter(counters), lambda: fails_open)
     assert [await limiter.admit("ann", 0.0) for _ in range(50)] == [fails_open] * 50
-    assert len(asked) < 50
+    assert len(requested_keys) < 50
     with pytest.raises(CountersUnavailable):
-        await counts.script("", "ann")
+        await counters.script("", "ann")

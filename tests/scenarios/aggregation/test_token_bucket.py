@@ -11,12 +11,12 @@ from scenarios.aggregation.token_bucket_burst.bucket import Bucket, BucketConfig
 from scenarios.aggregation.token_bucket_burst.fraud import CheckQueue
 from scenarios.aggregation.token_bucket_burst.redis_bucket import RedisBuckets
 
-SIZE = BucketConfig(capacity=5.0, token_ms=10.0)
+CONFIG = BucketConfig(capacity=5.0, token_ms=10.0)
 TIMES = st.lists(st.integers(0, 400), max_size=80).map(sorted)
 
 
 async def test_idle_time_refills_up_to_capacity() -> None:
-    buckets = TokenBuckets(lambda: SIZE)
+    buckets = TokenBuckets(lambda: CONFIG)
     assert not await buckets.admit("ann", 0.0)  # a new bucket is empty
     assert await buckets.level("ann", 49.0) == pytest.approx(4.9)
     assert [await buckets.admit("ann", 6_000.0) for _ in range(7)] == [True] * 5 + [False] * 2
@@ -26,38 +26,38 @@ async def test_idle_time_refills_up_to_capacity() -> None:
 
 @hypothesis.given(TIMES)
 async def test_admissions_never_exceed_capacity_plus_refill(times: list[int]) -> None:
-    buckets = TokenBuckets(lambda: SIZE)
-    passed = [at for at in times if await buckets.admit("ann", float(at))]
-    for first, begin in enumerate(passed):
-        for last, end in enumerate(passed[first:], first):
-            assert last + 1 - first <= SIZE.capacity + (end - begin) / SIZE.token_ms + 1e-6
+    buckets = TokenBuckets(lambda: CONFIG)
+    admitted = [at for at in times if await buckets.admit("ann", float(at))]
+    for first, begin in enumerate(admitted):
+        for last, end in enumerate(admitted[first:], first):
+            assert last + 1 - first <= CONFIG.capacity + (end - begin) / CONFIG.token_ms + 1e-6
 
 
 @hypothesis.given(st.lists(st.integers(-500, 500), max_size=30))
 def test_backward_clock_does_not_change_the_level(times: list[int]) -> None:
     bucket = Bucket(2.0, 0.0)
     for at in times:
-        after = bucket.filled(SIZE, float(at))
-        assert bucket.tokens <= after.tokens <= SIZE.capacity
-        assert after.tokens == bucket.tokens or at > bucket.at_ms
+        after = bucket.refilled(CONFIG, float(at))
+        assert bucket.tokens <= after.tokens <= CONFIG.capacity
+        assert after.tokens == bucket.tokens or at > bucket.updated_ms
         bucket = after
 
 
 async def test_reduced_capacity_applies_immediately() -> None:
-    size = [BucketConfig(100.0, 10.0)]
-    buckets = TokenBuckets(lambda: size[0])
+    config = [BucketConfig(100.0, 10.0)]
+    buckets = TokenBuckets(lambda: config[0])
     await buckets.admit("ann", 0.0)
     assert await buckets.level("ann", 2_000.0) == 100
-    size[0] = SIZE
+    config[0] = CONFIG
     assert await buckets.level("ann", 2_000.0) == 5
 
 
 @pytest.mark.processes
 async def test_redis_buckets_match_in_memory_buckets(port: RedisClient) -> None:
-    here, there = TokenBuckets(lambda: SIZE), RedisBuckets(port, "run:", lambda: SIZE, lambda: False)
+    in_memory, in_redis = TokenBuckets(lambda: CONFIG), RedisBuckets(port, "run:", lambda: CONFIG, lambda: False)
     for at in (0.0, 4.0, 10.5, 11.0, 30.0, 29.0, 31.0, 31.0, 31.0, 90.0, *[100.0] * 6, 104.0, 110.25):
-        assert await there.admit("ann", at) is await here.admit("ann", at), at
-        assert await there.level("ann", at) == pytest.approx(await here.level("ann", at)), at
+        assert await in_redis.admit("ann", at) is await in_memory.admit("ann", at), at
+        assert await in_redis.level("ann", at) == pytest.approx(await in_memory.level("ann", at)), at
     assert 0 < await port.left_ms("run:tb:ann") <= 60_050
 
 
@@ -68,8 +68,8 @@ async def test_redis_clock_ignores_the_callers_timestamp(port: RedisClient) -> N
 
 
 def test_checks_run_sequentially_and_full_queue_drops() -> None:
-    checks = CheckQueue(room=3, check_s=1.0, now_s=0.0)
+    checks = CheckQueue(capacity=3, check_s=1.0, now_s=0.0)
     assert [checks.enqueue(f"r{number}", 10.0) for number in range(4)] == [True, True, True, False]
-    assert [checks.waiting(at) for at in (10.9, 11.0, 12.5, 13.0, 99.0)] == [3, 2, 1, 0, 0]
+    assert [checks.length(at) for at in (10.9, 11.0, 12.5, 13.0, 99.0)] == [3, 2, 1, 0, 0]
     assert checks.enqueue("r5", 99.5)
-    assert [checks.waiting(at) for at in (100.4, 100.5)] == [1, 0]
+    assert [checks.length(at) for at in (100.4, 100.5)] == [1, 0]

@@ -15,14 +15,14 @@ SLUG = "token-bucket-burst"
 @pytest.mark.slow
 def test_broken_admits_a_burst_of_6000_and_fixed_200(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"].keys() == {"over_burst", "dropped_unchecked"}
     # All but a handful: the very first requests of a user find an empty bucket.
     assert broken["metrics"]["mallory_arrived"] >= 6_550
     assert broken["metrics"]["dropped"] >= 2_000
     # 600 before the pause, a burst of 200, and 100 per second while mallory keeps sending.
-    assert 750 <= canonical["metrics"]["mallory_arrived"] <= 4_000
-    assert canonical["metrics"]["dropped"] == 0
+    assert 750 <= fixed["metrics"]["mallory_arrived"] <= 4_000
+    assert fixed["metrics"]["dropped"] == 0
 
 
 @pytest.mark.slow

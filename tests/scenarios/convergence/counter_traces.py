@@ -13,72 +13,85 @@ import hypothesis.strategies as st
 import msgspec
 
 REPLICAS = ("ann", "bob", "cid")
-OLD = 3  # a merge step with this count delivers an earlier state instead of the current one
+STALE_MERGE_COUNT = 3  # a merge step with this count delivers an earlier state instead of the current one
 
 
 class Step(msgspec.Struct, frozen=True):
-    """One action by replica `who`: "add", "take", "give" rights to the other replica, or "hear" (merge) its state."""
+    """One action by replica `actor`: "add", "take", "give" rights to the other replica, or "merge" its state."""
 
-    who: str
+    actor: str
     other: str
-    do: str
+    action: str
     count: int
 
 
-def _plays(
-    replicas: tuple[str, ...], doings: tuple[str, ...], most: int, steps: tuple[int, int]
+def _trace_strategy(
+    replicas: tuple[str, ...], actions: tuple[str, ...], max_count: int, steps: tuple[int, int]
 ) -> st.SearchStrategy[list[Step]]:
-    one = st.tuples(st.sampled_from(list(permutations(replicas, 2))), st.sampled_from(doings), st.integers(1, most))
-    return st.lists(one.map(lambda drawn: Step(*drawn[0], *drawn[1:])), min_size=steps[0], max_size=steps[1])
+    step_fields = st.tuples(
+        st.sampled_from(list(permutations(replicas, 2))), st.sampled_from(actions), st.integers(1, max_count)
+    )
+    return st.lists(step_fields.map(lambda fields: Step(*fields[0], *fields[1:])), min_size=steps[0], max_size=steps[1])
 
 
-TRACES = _plays(REPLICAS, ("add", "take", "give", "hear"), 4, (0, 20))
-TWO_REPLICA_TRACES = _plays(
-    REPLICAS[:2], ("take", "give", "hear"), 1, (8, 12)
+TRACES = _trace_strategy(REPLICAS, ("add", "take", "give", "merge"), 4, (0, 20))
+TWO_REPLICA_TRACES = _trace_strategy(
+    REPLICAS[:2], ("take", "give", "merge"), 1, (8, 12)
 )  # a small state space finds bugs quickly
 
 
-def states(first: Any, play: list[Step]) -> Iterator[Any]:
+def states(initial: Any, trace: list[Step]) -> Iterator[Any]:
     """Return every state that any replica reaches during the trace."""
-    told = [first]
-    replicas = dict.fromkeys(REPLICAS, first)
-    yield first
-    for number, step in enumerate(play):
-        heard = replicas[step.other] if step.count < OLD else told[number * step.count % len(told)]
-        replicas[step.who] = _after(replicas[step.who], step, heard)
-        told.append(replicas[step.who])
-        yield replicas[step.who]
+    earlier_states = [initial]
+    replicas = dict.fromkeys(REPLICAS, initial)
+    yield initial
+    for number, step in enumerate(trace):
+        received = (
+            replicas[step.other]
+            if step.count < STALE_MERGE_COUNT
+            else earlier_states[number * step.count % len(earlier_states)]
+        )
+        replicas[step.actor] = _apply_step(replicas[step.actor], step, received)
+        earlier_states.append(replicas[step.actor])
+        yield replicas[step.actor]
 
 
-def _after(counter: Any, step: Step, heard: Any) -> Any:
-    match step.do:
+def _apply_step(counter: Any, step: Step, received: Any) -> Any:
+    match step.action:
         case "add":
-            return counter.add(step.who, step.count)
+            return counter.add(step.actor, step.count)
         case "take":
-            return counter.take(step.who, step.count) or counter
+            return counter.take(step.actor, step.count) or counter
         case "give" if hasattr(counter, "transfer"):
-            return counter.transfer(step.who, step.other, step.count) or counter
-        case "hear":
-            return counter.merge(heard)
+            return counter.transfer(step.actor, step.other, step.count) or counter
+        case "merge":
+            return counter.merge(received)
     return counter
 
 
-def merged(found: list[Any]) -> Any:
+def merged(all_states: list[Any]) -> Any:
     """Return the merge of all states."""
-    whole = found[0]
-    for state in found[1:]:
-        whole = whole.merge(state)
-    return whole
+    merged_state = all_states[0]
+    for state in all_states[1:]:
+        merged_state = merged_state.merge(state)
+    return merged_state
 
 
-def violated_properties(found: list[Any]) -> set[str]:
+def violated_properties(all_states: list[Any]) -> set[str]:
     """Return the merge properties that the trace's states violate."""
-    laws = set()
-    triples = list(zip(found, found[::-1], found[len(found) // 2 :] + found[: len(found) // 2], strict=True))
+    violated = set()
+    triples = list(
+        zip(
+            all_states,
+            all_states[::-1],
+            all_states[len(all_states) // 2 :] + all_states[: len(all_states) // 2],
+            strict=True,
+        )
+    )
     if any(a.merge(b) != b.merge(a) for a, b, _ in triples):
-        laws.add("commutative")
+        violated.add("commutative")
     if any(a.merge(b).merge(c) != a.merge(b.merge(c)) for a, b, c in triples):
-        laws.add("associative")
+        violated.add("associative")
     if any(a.merge(a) != a or a.merge(b).merge(b) != a.merge(b) for a, b, _ in triples):
-        laws.add("idempotent")
-    return laws
+        violated.add("idempotent")
+    return violated

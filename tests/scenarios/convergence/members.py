@@ -7,41 +7,47 @@ from collections import deque
 from collections.abc import Callable
 
 from cluster.core.types import MS
-from scenarios.convergence.gossip_storm.member import GossipConfig, Member, SavedState, Sends, build_gossip_config
+from scenarios.convergence.gossip_storm.member import (
+    GossipConfig,
+    Member,
+    OutgoingMessages,
+    SavedState,
+    build_gossip_config,
+)
 from scenarios.convergence.gossip_storm.node import node_names
 from scenarios.convergence.gossip_storm.slotmap import Claim
 
 BROKEN = {"payload": "2", "fanout": "2", "boost": "off", "interval_ms": "100", "pull": "off"}
-CANONICAL = {**BROKEN, "payload": "delta", "boost": "on", "pull": "on"}
-Make = Callable[[str, tuple[str, ...], SavedState, GossipConfig, random.Random], Member]
+FIXED = {**BROKEN, "payload": "delta", "boost": "on", "pull": "on"}
+MemberFactory = Callable[[str, tuple[str, ...], SavedState, GossipConfig, random.Random], Member]
 
 
-class Members:
-    """A cluster of `count` nodes whose maps initially agree. `make` can build nodes with an injected bug."""
+class MemoryCluster:
+    """A cluster of `count` nodes whose maps initially agree. `factory` can build nodes with an injected bug."""
 
-    def __init__(self, count: int, toggles: dict[str, str], seed: int = 1, make: Make = Member) -> None:
-        self.names, self.spread, self.now = node_names(count), build_gossip_config(toggles, 1.0), 0
-        self._rng, self._make = random.Random(seed), make
+    def __init__(self, count: int, toggles: dict[str, str], seed: int = 1, factory: MemberFactory = Member) -> None:
+        self.names, self.config, self.now = node_names(count), build_gossip_config(toggles, 1.0), 0
+        self._rng, self._factory = random.Random(seed), factory
         self.sent = 0
         saved = SavedState(0, tuple(Claim(0, name) for name in self.names))
         self.nodes = {name: self._member(name, saved) for name in self.names}
-        self.true = list(self.names)
+        self.actual_owners = list(self.names)
         self._epoch = 0
 
     def _member(self, name: str, saved: SavedState) -> Member:
-        return self._make(name, self.names, saved, self.spread, random.Random(self._rng.randrange(1 << 30)))
+        return self._factory(name, self.names, saved, self.config, random.Random(self._rng.randrange(1 << 30)))
 
     def restart(self, name: str) -> None:
         """Restart a node from its saved state."""
-        self.nodes[name] = self._member(name, self.nodes[name].saved())
+        self.nodes[name] = self._member(name, self.nodes[name].state_to_save())
 
     def move(self, range_: int, to: str) -> None:
         """Move a range as the rollout does: update the new owner first, then the old one."""
         self._epoch += 1
         claim = Claim(self._epoch, to)
-        for name in (to, self.true[range_]):
+        for name in (to, self.actual_owners[range_]):
             self.nodes[name].assign(range_, claim, self.now)
-        self.true[range_] = to
+        self.actual_owners[range_] = to
 
     def run_ms(self, ms: int) -> None:
         end = self.now + ms * MS
@@ -52,33 +58,33 @@ class Members:
                     self._deliver(name, member.tick(self.now))
         self.now = end
 
-    def _deliver(self, sender: str, sends: Sends) -> None:
+    def _deliver(self, sender: str, sends: OutgoingMessages) -> None:
         waiting = deque((sender, to, message) for to, message in sends)
         while waiting:
             sender, to, message = waiting.popleft()
             self.sent += 1
-            more, _ = self.nodes[to].receive(sender, message, self.now)
-            waiting.extend((to, other, answer) for other, answer in more)
+            replies, _ = self.nodes[to].receive(sender, message, self.now)
+            waiting.extend((to, other, reply) for other, reply in replies)
 
     @property
-    def right(self) -> int:
+    def correct_maps(self) -> int:
         """Count the nodes whose maps are correct."""
-        return sum(list(member.slots.owners) == self.true for member in self.nodes.values())
+        return sum(list(member.slots.owners) == self.actual_owners for member in self.nodes.values())
 
-    def rounds_until_all_know(self, limit: int) -> int:
+    def rounds_to_converge(self, limit: int) -> int:
         for rounds in range(limit):
-            if self.right == len(self.names):
+            if self.correct_maps == len(self.names):
                 return rounds
             self.run_ms(100)
         return limit
 
-    def roll(self, every_ms: int = 160) -> None:
+    def rolling_restart(self, every_ms: int = 160) -> None:
         """Restart each node in turn, after moving its ranges to the previously restarted node."""
-        fresh = self.names[-1]
+        last_restarted = self.names[-1]
         for name in self.names:
-            for range_, owner in enumerate(self.true):
+            for range_, owner in enumerate(self.actual_owners):
                 if owner == name:
-                    self.move(range_, fresh)
+                    self.move(range_, last_restarted)
             self.restart(name)
-            fresh = name
+            last_restarted = name
             self.run_ms(every_ms)

@@ -21,42 +21,44 @@ from tests.scenarios.convergence.counter_traces import (
 )
 
 # Skip shrinking: any counterexample will do, and shrinking takes a hundred times longer than finding one.
-FOUND = hypothesis.settings(database=None, derandomize=True, max_examples=5_000, phases=[hypothesis.Phase.generate])
+SEARCH_SETTINGS = hypothesis.settings(
+    database=None, derandomize=True, max_examples=5_000, phases=[hypothesis.Phase.generate]
+)
 
 
-@pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.given(play=TRACES)
-def test_merge_tolerates_reordering_and_duplicates(kind: Any, play: list[Step]) -> None:
-    assert violated_properties(list(states(kind(), play))) == set()
+@pytest.mark.parametrize("counter_type", [PnCounter, BoundedCounter])
+@hypothesis.given(trace=TRACES)
+def test_merge_tolerates_reordering_and_duplicates(counter_type: Any, trace: list[Step]) -> None:
+    assert violated_properties(list(states(counter_type(), trace))) == set()
 
 
-@pytest.mark.parametrize("kind", [PnCounter, BoundedCounter])
-@hypothesis.given(play=TRACES, rng=st.randoms(use_true_random=False))
-def test_replicas_converge_without_losing_updates(kind: Any, play: list[Step], rng: Any) -> None:
-    found = list(states(kind(), play))
-    again = [*found, *rng.choices(found, k=5)]
-    rng.shuffle(again)
-    assert merged(found) == merged(again)
-    taken = sum(max(state.taken.get(replica, 0) for state in found) for replica in REPLICAS)
-    assert sum(merged(found).taken.values()) == taken
+@pytest.mark.parametrize("counter_type", [PnCounter, BoundedCounter])
+@hypothesis.given(trace=TRACES, rng=st.randoms(use_true_random=False))
+def test_replicas_converge_without_losing_updates(counter_type: Any, trace: list[Step], rng: Any) -> None:
+    all_states = list(states(counter_type(), trace))
+    redelivered = [*all_states, *rng.choices(all_states, k=5)]
+    rng.shuffle(redelivered)
+    assert merged(all_states) == merged(redelivered)
+    taken = sum(max(state.taken.get(replica, 0) for state in all_states) for replica in REPLICAS)
+    assert sum(merged(all_states).taken.values()) == taken
 
 
-@hypothesis.given(play=TRACES)
-def test_bounded_counter_never_goes_below_zero(play: list[Step]) -> None:
-    assert not overdrawn(BoundedCounter(), play)
+@hypothesis.given(trace=TRACES)
+def test_bounded_counter_never_goes_below_zero(trace: list[Step]) -> None:
+    assert not is_overdrawn(BoundedCounter(), trace)
 
 
-@hypothesis.given(play=TRACES)
-def test_transfers_conserve_rights(play: list[Step]) -> None:
-    whole = merged(list(states(BoundedCounter(), play)))
-    assert sum(map(whole.rights_of, REPLICAS)) == whole.value
+@hypothesis.given(trace=TRACES)
+def test_transfers_conserve_rights(trace: list[Step]) -> None:
+    merged_state = merged(list(states(BoundedCounter(), trace)))
+    assert sum(map(merged_state.rights_of, REPLICAS)) == merged_state.value
 
 
-def overdrawn(first: Any, play: list[Step]) -> bool:
+def is_overdrawn(initial: Any, trace: list[Step]) -> bool:
     """Return whether any replica went below zero, or the trace took more than it added."""
-    found = list(states(first, play))
-    there = first.value + sum(step.count for step in play if step.do == "add")
-    return any(state.value < 0 for state in found) or sum(merged(found).taken.values()) > there
+    all_states = list(states(initial, trace))
+    total_added = initial.value + sum(step.count for step in trace if step.action == "add")
+    return any(state.value < 0 for state in all_states) or sum(merged(all_states).taken.values()) > total_added
 
 
 def test_pn_counter_goes_negative_only_after_the_merge() -> None:
@@ -80,7 +82,7 @@ def test_rights_are_spent_by_their_owner_and_can_be_passed_on() -> None:
 # Injected bugs
 
 
-class Adds(PnCounter, frozen=True):
+class AddsOnMerge(PnCounter, frozen=True):
     """Adds each received state instead of taking the maximum."""
 
     def merge(self, other: PnCounter) -> Any:
@@ -97,14 +99,18 @@ class LastWins(PnCounter, frozen=True):
         return replace(self, added=other.added, taken=other.taken)
 
 
-@pytest.mark.parametrize(("mistake", "law"), [(Adds, "idempotent"), (LastWins, "commutative")])
-def test_buggy_merge_violates_a_property(mistake: Any, law: str) -> None:
+@pytest.mark.parametrize(
+    ("buggy_counter", "violated_property"), [(AddsOnMerge, "idempotent"), (LastWins, "commutative")]
+)
+def test_buggy_merge_violates_a_property(buggy_counter: Any, violated_property: str) -> None:
     hypothesis.find(
-        TWO_REPLICA_TRACES, lambda play: law in violated_properties(list(states(mistake(), play))), settings=FOUND
+        TWO_REPLICA_TRACES,
+        lambda trace: violated_property in violated_properties(list(states(buggy_counter(), trace))),
+        settings=SEARCH_SETTINGS,
     )
 
 
-class TakesWhatIsLeft(BoundedCounter, frozen=True):
+class ChecksTotalValue(BoundedCounter, frozen=True):
     """Checks the total value instead of its own rights."""
 
     def take(self, replica: str, count: int = 1) -> Any:
@@ -115,7 +121,7 @@ class TakesWhatIsLeft(BoundedCounter, frozen=True):
         )
 
 
-class KeepsWhatItGives(BoundedCounter, frozen=True):
+class SpendsTransferredRights(BoundedCounter, frozen=True):
     """Keeps spending the rights that it has transferred."""
 
     def rights_of(self, replica: str) -> int:
@@ -134,6 +140,8 @@ class WritesForOthers(BoundedCounter, frozen=True):
         return replace(self, rights={**self.rights, **less}).add(receiver, count)
 
 
-@pytest.mark.parametrize("mistake", [PnCounter, TakesWhatIsLeft, KeepsWhatItGives, WritesForOthers])
-def test_buggy_rights_accounting_violates_the_bound(mistake: Any) -> None:
-    hypothesis.find(TWO_REPLICA_TRACES, lambda play: overdrawn(mistake().add("ann", 1), play), settings=FOUND)
+@pytest.mark.parametrize("buggy_counter", [PnCounter, ChecksTotalValue, SpendsTransferredRights, WritesForOthers])
+def test_buggy_rights_accounting_violates_the_bound(buggy_counter: Any) -> None:
+    hypothesis.find(
+        TWO_REPLICA_TRACES, lambda trace: is_overdrawn(buggy_counter().add("ann", 1), trace), settings=SEARCH_SETTINGS
+    )

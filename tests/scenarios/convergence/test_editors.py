@@ -10,21 +10,21 @@ from hypothesis import strategies as st
 
 from scenarios.convergence.ot_divergence.client import Client, Policy
 from scenarios.convergence.ot_divergence.operation import Operation
-from scenarios.convergence.ot_divergence.order import OperationLog, Submission
+from scenarios.convergence.ot_divergence.operation_log import OperationLog, Submission
 from scenarios.convergence.ot_divergence.peers import Peer, Request
 from tests.scenarios.convergence.test_operation import operations
 
 NAMES = ("alice", "bob", "carol")
-RIGHT = Policy()
+CORRECT_POLICY = Policy()
 TEXT = "one two"
 
 
-class Office:
+class EditingSystem:
     """A server and its editors. `sent` holds undelivered submissions, and the server's log undelivered entries."""
 
-    def __init__(self, text: str = TEXT, policy: Policy = RIGHT) -> None:
+    def __init__(self, text: str = TEXT, policy: Policy = CORRECT_POLICY) -> None:
         self.policy = policy
-        self.order = OperationLog(text)
+        self.log = OperationLog(text)
         self.clients = {name: Client(name, text) for name in NAMES}
         self.sent: dict[str, Submission] = {}
 
@@ -37,127 +37,144 @@ class Office:
             assert name not in self.sent, "one at a time"
             self.sent[name] = submission
 
-    def arrive(self, name: str) -> None:
+    def deliver_to_server(self, name: str) -> None:
         if name in self.sent:
-            assert self.order.append(self.sent.pop(name)) is not None
+            assert self.log.append(self.sent.pop(name)) is not None
 
-    def hear(self, name: str) -> None:
+    def deliver_to_client(self, name: str) -> None:
         client = self.clients[name]
-        for entry in self.order.entries[client.revision : client.revision + 1]:
+        for entry in self.log.entries[client.revision : client.revision + 1]:
             client.receive(entry, self.policy)
             self._send(name)
 
     def settle(self) -> dict[str, str]:
         """Deliver all pending messages and return every participant's text."""
-        while self.sent or any(client.revision < self.order.revision for client in self.clients.values()):
+        while self.sent or any(client.revision < self.log.revision for client in self.clients.values()):
             for name in NAMES:
-                self.arrive(name)
-                self.hear(name)
-        return {"server": self.order.text, **{name: client.text for name, client in self.clients.items()}}
+                self.deliver_to_server(name)
+                self.deliver_to_client(name)
+        return {"server": self.log.text, **{name: client.text for name, client in self.clients.items()}}
 
 
-def played(data: st.DataObject, policy: Policy = RIGHT) -> Office:
+def run_random_steps(data: st.DataObject, policy: Policy = CORRECT_POLICY) -> EditingSystem:
     """Run an arbitrary sequence of edits and deliveries."""
-    office = Office(data.draw(st.text("abcdef", max_size=6)), policy)
+    system = EditingSystem(data.draw(st.text("abcdef", max_size=6)), policy)
     for _ in range(data.draw(st.integers(0, 12))):
-        name, what = data.draw(st.sampled_from(NAMES)), data.draw(st.sampled_from(["write", "arrive", "hear"]))
-        if what == "write" and (policy.echoes or not office.clients[name].is_busy):
-            office.write(name, data.draw(operations(office.clients[name].text)))
-        elif what != "write":
-            getattr(office, what)(name)
-    return office
+        name, action = (
+            data.draw(st.sampled_from(NAMES)),
+            data.draw(st.sampled_from(["write", "deliver_to_server", "deliver_to_client"])),
+        )
+        if action == "write" and (policy.has_local_echo or not system.clients[name].is_busy):
+            system.write(name, data.draw(operations(system.clients[name].text)))
+        elif action != "write":
+            getattr(system, action)(name)
+    return system
 
 
 @given(st.data(), st.booleans())
-def test_texts_converge_under_any_edits_and_delivery_order(data: st.DataObject, echoes: bool) -> None:
-    office = played(data, Policy(echoes=echoes))
-    assert len({*office.settle().values()}) == 1
-    assert not any(client.pending for client in office.clients.values())
+def test_texts_converge_under_any_edits_and_delivery_order(data: st.DataObject, has_local_echo: bool) -> None:
+    system = run_random_steps(data, Policy(has_local_echo=has_local_echo))
+    assert len({*system.settle().values()}) == 1
+    assert not any(client.pending for client in system.clients.values())
 
 
-def one_pending(policy: Policy) -> dict[str, str]:
+def run_with_one_pending_edit(policy: Policy) -> dict[str, str]:
     """In "abc", alice prepends X and receives bob's deletion of the last letter before her own acknowledgment."""
-    office = Office("abc", policy)
-    office.write("bob", (2, -1))
-    office.write("alice", ("X",))
-    office.arrive("bob")
-    return office.settle()
+    system = EditingSystem("abc", policy)
+    system.write("bob", (2, -1))
+    system.write("alice", ("X",))
+    system.deliver_to_server("bob")
+    return system.settle()
 
 
 def test_untransformed_operation_is_offset_by_the_pending_edits() -> None:
-    assert one_pending(RIGHT) == {"server": "Xab", "alice": "Xab", "bob": "Xab", "carol": "Xab"}
-    assert one_pending(Policy(transforms=False)) == {"server": "Xab", "alice": "Xac", "bob": "Xab", "carol": "Xab"}
-    assert one_pending(Policy(transforms=False, echoes=False))["alice"] == "Xab"  # nothing was pending in her text
+    assert run_with_one_pending_edit(CORRECT_POLICY) == {"server": "Xab", "alice": "Xab", "bob": "Xab", "carol": "Xab"}
+    assert run_with_one_pending_edit(Policy(transforms_remote_ops=False)) == {
+        "server": "Xab",
+        "alice": "Xac",
+        "bob": "Xab",
+        "carol": "Xab",
+    }
+    assert (
+        run_with_one_pending_edit(Policy(transforms_remote_ops=False, has_local_echo=False))["alice"] == "Xab"
+    )  # nothing was pending in her text
 
 
-@pytest.mark.parametrize("transforms", [False, True])
-def test_edit_without_local_echo_keeps_its_base_revision(transforms: bool) -> None:
+@pytest.mark.parametrize("transforms_remote_ops", [False, True])
+def test_edit_without_local_echo_keeps_its_base_revision(transforms_remote_ops: bool) -> None:
     """This holds even if a remote operation arrives before the edit is sent."""
-    office = Office("abc", Policy(transforms=transforms, echoes=False))
-    office.write("bob", ("XY",))
-    office.arrive("bob")
-    office.clients["alice"].edit((2, -1), office.policy)
-    office.hear("alice")
-    assert {*office.settle().values()} == {"XYab"}
+    system = EditingSystem("abc", Policy(transforms_remote_ops=transforms_remote_ops, has_local_echo=False))
+    system.write("bob", ("XY",))
+    system.deliver_to_server("bob")
+    system.clients["alice"].edit((2, -1), system.policy)
+    system.deliver_to_client("alice")
+    assert {*system.settle().values()} == {"XYab"}
 
 
-def both_in_front(policy: Policy) -> dict[str, str]:
-    office = Office("", policy)
-    office.write("alice", ("A",))
-    office.write("bob", ("B",))
-    return office.settle()
+def run_inserts_at_start(policy: Policy) -> dict[str, str]:
+    system = EditingSystem("", policy)
+    system.write("alice", ("A",))
+    system.write("bob", ("B",))
+    return system.settle()
 
 
 def test_naive_tie_break_diverges_from_the_server() -> None:
-    assert {*both_in_front(RIGHT).values()} == {"AB"}
-    assert both_in_front(Policy(breaks_ties=False)) == {"server": "AB", "alice": "AB", "bob": "BA", "carol": "AB"}
+    assert {*run_inserts_at_start(CORRECT_POLICY).values()} == {"AB"}
+    assert run_inserts_at_start(Policy(uses_server_tie_break=False)) == {
+        "server": "AB",
+        "alice": "AB",
+        "bob": "BA",
+        "carol": "AB",
+    }
 
 
 @settings(phases=[Phase.generate], database=None)
 @given(data=st.data())
-def all_have_one_text(policy: Policy, data: st.DataObject) -> None:
-    assert len({*played(data, policy).settle().values()}) == 1
+def check_convergence(policy: Policy, data: st.DataObject) -> None:
+    assert len({*run_random_steps(data, policy).settle().values()}) == 1
 
 
 @pytest.mark.parametrize(
-    "policy", [Policy(transforms=False), Policy(breaks_ties=False)], ids=["pending ignored", "own first"]
+    "policy",
+    [Policy(transforms_remote_ops=False), Policy(uses_server_tie_break=False)],
+    ids=["pending ignored", "own first"],
 )
 def test_convergence_property_catches_each_injected_bug(policy: Policy) -> None:
     with pytest.raises(AssertionError):
-        all_have_one_text(policy)
+        check_convergence(policy)
 
 
 def test_duplicate_submission_is_applied_once() -> None:
-    order, submission = OperationLog("ab"), Submission("alice", 1, 0, ("X",), 1)
-    assert order.append(submission) is not None
-    assert order.append(submission) is None
-    assert (order.text, order.revision, order.number_of("alice")) == ("Xab", 1, 1)
+    log, submission = OperationLog("ab"), Submission("alice", 1, 0, ("X",), 1)
+    assert log.append(submission) is not None
+    assert log.append(submission) is None
+    assert (log.text, log.revision, log.last_sequence_of("alice")) == ("Xab", 1, 1)
 
 
 def test_edits_are_composed_while_an_operation_is_in_flight() -> None:
     client = Client("alice", "ab")
     for word in ("x", "y", "z"):
-        client.edit((len(client.text) - 2, word), RIGHT)
+        client.edit((len(client.text) - 2, word), CORRECT_POLICY)
         sent = client.submit()
         assert (sent is None) == (word != "x")
     assert client.pending == 3
-    order = OperationLog("ab")
-    order.append(Submission("alice", 1, 0, ("x",), 1))
-    client.receive(order.entries[0], RIGHT)
+    log = OperationLog("ab")
+    log.append(Submission("alice", 1, 0, ("x",), 1))
+    client.receive(log.entries[0], CORRECT_POLICY)
     assert client.submit() == Submission("alice", 2, 1, (1, "yz"), 2)
 
 
 def test_final_submission_announces_that_the_editor_left() -> None:
     client = Client("alice", "")
-    client.edit(("x",), RIGHT)
+    client.edit(("x",), CORRECT_POLICY)
     client.leave()
-    assert client.submit() == Submission("alice", 1, 0, ("x",), 1, last=True)
+    assert client.submit() == Submission("alice", 1, 0, ("x",), 1, is_final=True)
 
 
 # Peer-to-peer editing
 
 
-def spread(peers: list[Peer], requests: list[Request], orders: tuple[tuple[int, ...], ...]) -> list[str]:
+def deliver_to_peers(peers: list[Peer], requests: list[Request], orders: tuple[tuple[int, ...], ...]) -> list[str]:
     """Deliver the other peers' requests to each peer in its own order."""
     for peer, order in zip(peers, orders, strict=True):
         for number in order:
@@ -186,22 +203,24 @@ AROUND_A = ((1, "X"), (-1,), ("Z",))  # in "abc": insert after "a", delete "a", 
 def test_three_peers_editing_around_one_letter_diverge() -> None:
     """TP2 does not hold, so they diverge in any delivery order, unless both receive the third edit first."""
     others = [[*permutations({0, 1, 2} - {site})] for site in range(3)]
-    found = {}
+    texts_by_order = {}
     for orders in product(*others):
         peers = [Peer(site, 3, "abc") for site in range(3)]
-        found[orders] = spread(peers, [peer.edit(one) for peer, one in zip(peers, AROUND_A, strict=True)], orders)
-    assert found[(1, 2), (0, 2), (0, 1)] == ["XZbc", "XZbc", "ZXbc"]
-    assert {orders[:2] for orders, texts in found.items() if len({*texts}) == 1} == {((2, 1), (2, 0))}
+        texts_by_order[orders] = deliver_to_peers(
+            peers, [peer.edit(operation) for peer, operation in zip(peers, AROUND_A, strict=True)], orders
+        )
+    assert texts_by_order[(1, 2), (0, 2), (0, 1)] == ["XZbc", "XZbc", "ZXbc"]
+    assert {orders[:2] for orders, texts in texts_by_order.items() if len({*texts}) == 1} == {((2, 1), (2, 0))}
 
 
 def test_same_three_edits_converge_with_a_server() -> None:
     for order in permutations(NAMES):
-        office = Office("abc")
+        system = EditingSystem("abc")
         for name, operation in zip(NAMES, AROUND_A, strict=True):
-            office.write(name, operation)
+            system.write(name, operation)
         for name in order:
-            office.arrive(name)
-        assert len({*office.settle().values()}) == 1
+            system.deliver_to_server(name)
+        assert len({*system.settle().values()}) == 1
 
 
 def test_request_waits_for_its_causal_dependencies() -> None:

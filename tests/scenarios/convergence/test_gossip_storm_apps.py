@@ -10,7 +10,7 @@ import msgspec
 
 from scenarios.convergence.gossip_storm import client, node, rollout
 from scenarios.lines import now_ns
-from tests.scenarios.convergence.members import CANONICAL
+from tests.scenarios.convergence.members import FIXED
 from tests.scenarios.fake_process import FakeProcess, Over
 
 NODES = 5
@@ -19,7 +19,7 @@ TIMES = {"first_ms": 300, "every_ms": 40, "look_ms": 50, "at_most_ms": 20_000}
 
 class ProcessStub(FakeProcess):
     def __init__(self, name: str, root: Path, args: dict[str, Any], tasks: asyncio.TaskGroup) -> None:
-        super().__init__(root, {"nodes": NODES, **args}, tasks, {**CANONICAL, "sli": "on"})
+        super().__init__(root, {"nodes": NODES, **args}, tasks, {**FIXED, "sli": "on"})
         self.name, self.ledger_path = name, root / "ledger" / f"{name}.jsonl"
 
     async def go(self) -> None:
@@ -35,24 +35,26 @@ async def test_rollout_redirects_clients_and_ends_when_all_maps_are_correct(tmp_
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
                 tasks.create_task(node.main(ProcessStub(name, tmp_path, {"second_ms": 1_000}, tasks)))
-            asking = ProcessStub("c1", tmp_path, {"requests": requests, "every_ms": 2, "tell_ms": 50}, tasks)
-            rolling = ProcessStub("rollout", tmp_path, {"restarts": NODES, **TIMES}, tasks)
+            client_process = ProcessStub("c1", tmp_path, {"requests": requests, "every_ms": 2, "tell_ms": 50}, tasks)
+            rollout_process = ProcessStub("rollout", tmp_path, {"restarts": NODES, **TIMES}, tasks)
             await asyncio.sleep(0)
-            tasks.create_task(client.main(asking))
-            await rollout.main(rolling)
+            tasks.create_task(client.main(client_process))
+            await rollout.main(rollout_process)
             raise Over
     except* Over:
         pass
-    lines = [msgspec.json.decode(line) for line in rolling.ledger_path.read_bytes().splitlines()]
+    lines = [msgspec.json.decode(line) for line in rollout_process.ledger_path.read_bytes().splitlines()]
     assert [line["before"] for line in lines if line["kind"] == "moved"] == ["n1", "n2", "n3", "n4", "n5", "n5"]
     last = [line["owners"] for line in lines if line["kind"] == "map"][-NODES:]
     assert set(last) == {"n4 n1 n2 n3 n4"}
-    assert [fields["node"] for event, fields in rolling.traced if event == "restart"] == list(node.node_names(NODES))
-    behind = [str(fields["behind_s"]) for event, fields in rolling.traced if event == "sli"]
-    assert behind[-1] == "0.0", "not -0.0: nobody lacks anything"
-    told = [msgspec.json.decode(line) for line in (tmp_path / "history" / "client.jsonl").read_bytes().splitlines()]
-    assert any(line["type"] == "ok" and line["value"]["hops"] for line in told), "a client was redirected"
-    assert not any(line["type"] == "fail" for line in told)
+    assert [fields["node"] for event, fields in rollout_process.traced if event == "restart"] == list(
+        node.node_names(NODES)
+    )
+    lags = [str(fields["behind_s"]) for event, fields in rollout_process.traced if event == "sli"]
+    assert lags[-1] == "0.0", "not -0.0: no map is stale"
+    history = [msgspec.json.decode(line) for line in (tmp_path / "history" / "client.jsonl").read_bytes().splitlines()]
+    assert any(line["type"] == "ok" and line["value"]["hops"] for line in history), "a client was redirected"
+    assert not any(line["type"] == "fail" for line in history)
 
 
 async def test_baseline_run_moves_nothing_and_samples_just_as_long(tmp_path: Path) -> None:
@@ -60,24 +62,24 @@ async def test_baseline_run_moves_nothing_and_samples_just_as_long(tmp_path: Pat
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             for name in node.node_names(NODES):
                 tasks.create_task(node.main(ProcessStub(name, tmp_path, {"second_ms": 1_000}, tasks)))
-            quiet = ProcessStub("rollout", tmp_path, {"restarts": 0, **TIMES}, tasks)
+            baseline = ProcessStub("rollout", tmp_path, {"restarts": 0, **TIMES}, tasks)
             await asyncio.sleep(0)
             began_s = asyncio.get_running_loop().time()
-            await rollout.main(quiet)
+            await rollout.main(baseline)
             lasted_s = asyncio.get_running_loop().time() - began_s
             raise Over
     except* Over:
         pass
-    lines = [msgspec.json.decode(line) for line in quiet.ledger_path.read_bytes().splitlines()]
+    lines = [msgspec.json.decode(line) for line in baseline.ledger_path.read_bytes().splitlines()]
     assert {(line["kind"], line["knows"]) for line in lines} == {("map", NODES)}
-    assert quiet.traced == []
+    assert baseline.traced == []
     assert lasted_s >= (TIMES["first_ms"] + NODES * TIMES["every_ms"]) / 1_000
 
 
 async def test_move_in_progress_does_not_inflate_the_lag(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
-        rolling = ProcessStub("rollout", tmp_path, TIMES, tasks)
-        measuring = rollout.Rollout(cast(Any, rolling), cast(Any, None))
+        rollout_process = ProcessStub("rollout", tmp_path, TIMES, tasks)
+        monitor = rollout.Rollout(cast(Any, rollout_process), cast(Any, None))
         for moved_ns in ([0], [0, now_ns() - 1_000_000_000]):
-            measuring._trace_lag(moved_ns, now_ns())
-    assert [round(fields["behind_s"]) for _, fields in rolling.traced] == [0, 1]
+            monitor._trace_lag(moved_ns, now_ns())
+    assert [round(fields["behind_s"]) for _, fields in rollout_process.traced] == [0, 1]

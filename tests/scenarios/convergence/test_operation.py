@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from scenarios.convergence.ot_divergence.operation import NOTHING, apply, compose, map_position, normalize, transform
+from scenarios.convergence.ot_divergence.operation import NO_OP, apply, compose, map_position, normalize, transform
 
 texts = st.text("abcdefgh", max_size=8)
 
@@ -39,7 +39,7 @@ def consecutive(draw):
     return text, operation, draw(operations(apply(text, operation)))
 
 
-def ends(text: str, one, other, *, first: bool = True, second: bool = False) -> tuple[str, str]:
+def apply_in_both_orders(text: str, one, other, *, first: bool = True, second: bool = False) -> tuple[str, str]:
     """Return the texts from both application orders. `first` and `second` are each operation's tie-break flag."""
     by_one = apply(apply(text, one), transform(other, one, first=second))
     by_other = apply(apply(text, other), transform(one, other, first=first))
@@ -47,36 +47,36 @@ def ends(text: str, one, other, *, first: bool = True, second: bool = False) -> 
 
 
 @given(concurrent())
-def test_transform_satisfies_tp1(found) -> None:
-    one_way, other_way = ends(*found)
+def test_transform_satisfies_tp1(example) -> None:
+    one_way, other_way = apply_in_both_orders(*example)
     assert one_way == other_way
 
 
-@pytest.mark.parametrize("claims", [True, False])
-def test_inconsistent_tie_break_diverges(claims: bool) -> None:
-    assert len({*ends("ab", (1, "X"), (1, "Y"), first=claims, second=claims)}) == 2
+@pytest.mark.parametrize("goes_first", [True, False])
+def test_inconsistent_tie_break_diverges(goes_first: bool) -> None:
+    assert len({*apply_in_both_orders("ab", (1, "X"), (1, "Y"), first=goes_first, second=goes_first)}) == 2
     # different positions need no tie-break
-    assert len({*ends("ab", (1, "X"), (2, "Y"), first=claims, second=claims)}) == 1
+    assert len({*apply_in_both_orders("ab", (1, "X"), (2, "Y"), first=goes_first, second=goes_first)}) == 1
 
 
 @given(consecutive())
-def test_compose_equals_sequential_application(found) -> None:
-    text, operation, then = found
+def test_compose_equals_sequential_application(example) -> None:
+    text, operation, then = example
     assert apply(text, compose(operation, then)) == apply(apply(text, operation), then)
 
 
 @given(consecutive())
-def test_normal_form_is_unique(found) -> None:
-    _text, operation, then = found
+def test_normal_form_is_unique(example) -> None:
+    _text, operation, then = example
     for one in (operation, compose(operation, then), transform(operation, operation, first=True)):
         assert normalize(one) == one
         assert 0 not in one
         assert "" not in one
-    assert compose(operation, NOTHING) == compose(NOTHING, operation) == operation
+    assert compose(operation, NO_OP) == compose(NO_OP, operation) == operation
 
 
 @pytest.mark.parametrize(
-    ("parts", "form"),
+    ("parts", "expected"),
     [
         ((3, 0, "", 2), ()),
         ((1, 2, "a", "b", -1, -2, 5), (3, "ab", -3)),
@@ -84,17 +84,17 @@ def test_normal_form_is_unique(found) -> None:
         ((-2, 1, "x"), (-2, 1, "x")),
     ],
 )
-def test_normal_form_examples(parts, form) -> None:
-    assert normalize(parts) == form
+def test_normal_form_examples(parts, expected) -> None:
+    assert normalize(parts) == expected
 
 
 @given(consecutive(), st.integers(0, 8))
-def test_position_moves_with_the_surrounding_text(found, place: int) -> None:
-    text, operation, _ = found
-    place = min(place, len(text))
-    mark = normalize((place, "|"))
+def test_position_moves_with_the_surrounding_text(example, position: int) -> None:
+    text, operation, _ = example
+    position = min(position, len(text))
+    mark = normalize((position, "|"))
     assert apply(apply(text, mark), transform(operation, mark, first=False)).index("|") == map_position(
-        place, operation
+        position, operation
     )
 
 
@@ -113,7 +113,9 @@ def test_plain_insertions_and_deletions_have_tp1_and_not_tp2() -> None:
         after_y = transform(transform(z, y, first=False), transform(x, y, first=True), first=False)
         return after_x, after_y
 
-    assert all(len({*ends("abc", x, y)}) == 1 for x, y in product(edits("X"), edits("Y")))
-    noticed = [(x, y, z) for x, y, z in product(edits("X"), edits("Y"), edits("Z")) if len({*third(x, y, z)}) == 2]
-    assert len(noticed) == 6
-    assert ((1, "X"), (-1,), ("Z",)) in noticed
+    assert all(len({*apply_in_both_orders("abc", x, y)}) == 1 for x, y in product(edits("X"), edits("Y")))
+    tp2_violations = [
+        (x, y, z) for x, y, z in product(edits("X"), edits("Y"), edits("Z")) if len({*third(x, y, z)}) == 2
+    ]
+    assert len(tp2_violations) == 6
+    assert ((1, "X"), (-1,), ("Z",)) in tp2_violations

@@ -18,14 +18,14 @@ WORKLOAD = [
     {"by": "bob", "do": "insert", "word": "b"},
     {"by": "carol", "do": "insert", "word": "c"},
 ]
-RIGHT = "A one b "
+EXPECTED_TEXT = "A one b "
 
 
-def typed(*words: tuple[str, str], answered: bool = True, at: int = 1_000) -> list[dict[str, Any]]:
+def typed(*words: tuple[str, str], acked: bool = True, at: int = 1_000) -> list[dict[str, Any]]:
     lines = []
     for index, (do, word) in enumerate(words, 1):
         line = {"index": index, "time": at + index, "f": "type", "value": {"do": do, "word": word, "unseen_ms": 0}}
-        lines += [{**line, "type": "invoke"}, *([{**line, "type": "ok"}] if answered else [])]
+        lines += [{**line, "type": "invoke"}, *([{**line, "type": "ok"}] if acked else [])]
     return lines
 
 
@@ -33,7 +33,7 @@ def save(text: str) -> dict[str, Any]:
     return {"index": 99, "time": 9_000, "f": "save", "type": "invoke", "value": {"text": text}}
 
 
-def book(server: str = RIGHT, saved: str = RIGHT, kind: str = "saved") -> list[dict[str, Any]]:
+def server_ledger(server: str = EXPECTED_TEXT, saved: str = EXPECTED_TEXT, kind: str = "saved") -> list[dict[str, Any]]:
     edits = [{"kind": "edit", "by": by, "number": 1} for by in ("alice", "bob")]
     return [
         *edits,
@@ -43,7 +43,11 @@ def book(server: str = RIGHT, saved: str = RIGHT, kind: str = "saved") -> list[d
 
 
 def run(
-    root: Path, alice: str = RIGHT, bob: str = RIGHT, docs: list[dict[str, Any]] | None = None, **changed: Any
+    root: Path,
+    alice: str = EXPECTED_TEXT,
+    bob: str = EXPECTED_TEXT,
+    docs: list[dict[str, Any]] | None = None,
+    **changed: Any,
 ) -> Outcome:
     """Build a passing run, with the records in `changed` replaced."""
     records = {
@@ -52,7 +56,7 @@ def run(
         "history_alice": [*typed(("insert", "A")), save(alice)],
         "history_bob": [*typed(("delete", "two"), ("insert", "b")), save(bob)],
         "trace_alice": [{"event": "text.heard", "by": "bob", "keys": 20, "pending": 3, "mono_ns": 2_000}],
-        "ledger_docs": book() if docs is None else docs,
+        "ledger_docs": server_ledger() if docs is None else docs,
     }
     return judged(run_dir(root, "ot-divergence", "canonical", {}, WORKLOAD, **{**records, **changed}))
 
@@ -65,7 +69,7 @@ def test_identical_complete_texts_pass(tmp_path: Path) -> None:
 def test_diverged_texts_are_reported_at_the_first_difference(tmp_path: Path) -> None:
     outcome = run(tmp_path, alice="A oneb ", bob="A on b e ")
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"diverged": 2})
-    assert [found.text for found in outcome.violations.evidence] == [
+    assert [evidence.text for evidence in outcome.violations.evidence] == [
         "at character 4, bob has 'A on b e ' but the server has 'A one b '",
         "at character 5, alice has 'A oneb ' but the server has 'A one b '",
     ]
@@ -85,7 +89,7 @@ def test_text_that_is_a_prefix_of_another_is_diverged(tmp_path: Path) -> None:
     ],
 )
 def test_wrong_words_in_the_saved_text_are_violations(tmp_path: Path, saved: str, rule: str) -> None:
-    assert run(tmp_path, docs=book(saved=saved)).violations.by_rule == {rule: 1}
+    assert run(tmp_path, docs=server_ledger(saved=saved)).violations.by_rule == {rule: 1}
 
 
 @pytest.mark.parametrize(
@@ -95,25 +99,25 @@ def test_wrong_words_in_the_saved_text_are_violations(tmp_path: Path, saved: str
         {"faults": [{"do": "slow", "target": "alice | docs", "mono_ns": 1_500}]},
         {"trace_alice": []},
         {"trace_alice": [{"event": "text.heard", "by": "bob", "keys": 20, "pending": 0, "mono_ns": 2_000}]},
-        {"history_alice": [save(RIGHT)]},
-        {"history_alice": [*typed(("insert", "A"), answered=False), save(RIGHT)]},
+        {"history_alice": [save(EXPECTED_TEXT)]},
+        {"history_alice": [*typed(("insert", "A"), acked=False), save(EXPECTED_TEXT)]},
         {"history_alice": typed(("insert", "A"))},
         {"phases": [{"phase": "ending", "mono_ns": 9_999, "done": False}]},
         {"docs": []},
-        {"docs": [*book(), *book()]},
-        {"docs": book()[:-1]},
+        {"docs": [*server_ledger(), *server_ledger()]},
+        {"docs": server_ledger()[:-1]},
     ],
     ids=[
         "never slow",
         "slow too late",
-        "nothing heard",
-        "nothing under way",
+        "no remote edit",
+        "no pending edit",
         "not typed",
         "not confirmed",
         "not saved",
         "not done",
-        "empty book",
-        "book told twice",
+        "empty ledger",
+        "duplicated ledger",
         "a save is missing",
     ],
 )

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from scenarios.convergence.ot_divergence import docserver, editor
-from scenarios.convergence.ot_divergence.order import Submission
+from scenarios.convergence.ot_divergence.operation_log import Submission
 from scenarios.convergence.ot_divergence.play import workload
 from scenarios.kit.calls import Caller
 from scenarios.kit.history import History
@@ -26,10 +26,10 @@ ARGS = {"workload": WORDS, "begins_ms": 0, "every_ms": 0}
 EDITORS = {"alice": "bob", "bob": "", "carol": ""}  # editor -> the editor that saves before it
 
 
-class Member(FakeProcess):
-    """A process stub that writes run records. With `learns`, it enables transformation at the first conflict."""
+class ProcessStub(FakeProcess):
+    """A process stub that writes run records. With `fixes_on_conflict`, it enables transformation at the first conflict."""
 
-    learns = False
+    fixes_on_conflict = False
 
     def __init__(self, root: Path, name: str, tasks: asyncio.TaskGroup, toggles: dict[str, str]) -> None:
         super().__init__(root, {**ARGS, "saves_after": EDITORS.get(name, "")}, tasks, toggles)
@@ -40,9 +40,9 @@ class Member(FakeProcess):
     def trace(self, event: str, **fields: Any) -> None:
         super().trace(event, **fields)
         if (
-            self.learns
+            self.fixes_on_conflict
             and event == "text.shown"
-            and any(said == "text.heard" and more["pending"] for said, more in self.traced)
+            and any(name == "text.heard" and values["pending"] for name, values in self.traced)
         ):
             self.toggles["client_buffer"] = "on"  # shared by all editors
 
@@ -53,29 +53,29 @@ class Member(FakeProcess):
         pass
 
 
-async def played(root: Path, variant: str = "canonical", **changed: str) -> Path:
+async def run_editors(root: Path, variant: str = "canonical", **changed: str) -> Path:
     """Run all editors until they have saved. Return a run directory without faults."""
     run_dir(root, "ot-divergence", variant, changed, WORDS)
     toggles = json.loads((root / "params.json").read_bytes())["toggles"]
     names = [name for name in EDITORS if name != "carol" or toggles["edits"] == "one_word"]
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks, asyncio.timeout(30):
-            members = {name: Member(root, name, tasks, toggles) for name in ("docs", *names)}
-            await docserver.main(cast(Process, members["docs"]))
-            async with asyncio.TaskGroup() as writing:
+            processes = {name: ProcessStub(root, name, tasks, toggles) for name in ("docs", *names)}
+            await docserver.main(cast(Process, processes["docs"]))
+            async with asyncio.TaskGroup() as editors:
                 for name in names:
-                    writing.create_task(editor.main(cast(Process, members[name])))
+                    editors.create_task(editor.main(cast(Process, processes[name])))
             raise Over
-    for name, member in members.items():
+    for name, process in processes.items():
         write_lines(
             root / "trace" / f"{name}.jsonl",
-            [{"mono_ns": 2**62, "event": event, **fields} for event, fields in member.traced],
+            [{"mono_ns": 2**62, "event": event, **fields} for event, fields in process.traced],
         )
     write_lines(root / "phases.jsonl", [{"mono_ns": 2**62, "phase": "ending", "done": True}])
     return root
 
 
-def saved(root: Path) -> list[dict[str, Any]]:
+def read_saves(root: Path) -> list[dict[str, Any]]:
     lines = [json.loads(line) for line in (root / "ledger" / "docs.jsonl").read_text().splitlines()]
     return [line for line in lines if line["kind"] in ("saved", "refused")]
 
@@ -86,7 +86,7 @@ def saved(root: Path) -> list[dict[str, Any]]:
     ids=["", "confirmed first", "at one place", "around one word", "without a server"],
 )
 async def test_editors_converge_and_save(tmp_path: Path, changed: dict[str, str]) -> None:
-    saves = saved(await played(tmp_path, **changed))
+    saves = read_saves(await run_editors(tmp_path, **changed))
     assert {line["kind"] for line in saves} == {"saved"}
     assert len({line["text"] for line in saves}) == 1
     outcome = judged(tmp_path)
@@ -98,8 +98,8 @@ async def test_enabling_transformation_reloads_the_document_without_loss(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Both first edits are based on the first revision, so one editor receives the other's before its own ack."""
-    monkeypatch.setattr(Member, "learns", True)
-    saves = saved(await played(tmp_path, "broken"))
+    monkeypatch.setattr(ProcessStub, "fixes_on_conflict", True)
+    saves = read_saves(await run_editors(tmp_path, "broken"))
     assert len({line["text"] for line in saves}) == 1
     assert judged(tmp_path).violations.count == 0
     traces = "".join((tmp_path / "trace" / f"{name}.jsonl").read_text() for name in ("alice", "bob"))
@@ -111,12 +111,12 @@ async def test_restarted_editor_types_only_the_missing_words(tmp_path: Path) -> 
     toggles = json.loads((tmp_path / "params.json").read_bytes())["toggles"]
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks, asyncio.timeout(30):
-            await docserver.main(cast(Process, Member(tmp_path, "docs", tasks, toggles)))
+            await docserver.main(cast(Process, ProcessStub(tmp_path, "docs", tasks, toggles)))
             docs = Caller(str(tmp_path / "docs.sock"))
             first = Submission("alice", 1, 0, ("LOG OF ",), 2)  # sent before the restart
             await docs.call_until_answered("submit", submission=msgspec.to_builtins(first))
-            async with asyncio.TaskGroup() as writing:
+            async with asyncio.TaskGroup() as editors:
                 for name in ("alice", "bob"):
-                    writing.create_task(editor.main(cast(Process, Member(tmp_path, name, tasks, toggles))))
+                    editors.create_task(editor.main(cast(Process, ProcessStub(tmp_path, name, tasks, toggles))))
             raise Over
-    assert {line["text"][:21] for line in saved(tmp_path)} == {"LOG OF SUNDAY EVENING"}
+    assert {line["text"][:21] for line in read_saves(tmp_path)} == {"LOG OF SUNDAY EVENING"}

@@ -59,10 +59,10 @@ async def test_hold_with_a_ttl_expires(port: RedisClient) -> None:
 
 async def test_reaper_releases_only_dead_workers_holds(port: RedisClient, tmp_path: Path) -> None:
     holds = Holds(port, "run:")
-    told: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+    end_requests: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
 
     async def end(args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        told.put_nowait(args)
+        end_requests.put_nowait(args)
         return OK, {}
 
     await holds.take("sku3.u1", "w1/1/7", None)  # this owner never had a lease
@@ -73,7 +73,7 @@ async def test_reaper_releases_only_dead_workers_holds(port: RedisClient, tmp_pa
         async with asyncio.timeout(20), asyncio.TaskGroup() as tasks:
             await serve(str(tmp_path / "s"), {"end": end}, tasks)
             await Reaper("w2/2", holds, await Caller.connect(str(tmp_path / "s")), alive_ms=2_000).open(tasks)
-            assert await told.get() == {"how": "reaped", "unit": "sku3.u1", "owner": "w1/1/7"}
+            assert await end_requests.get() == {"how": "reaped", "unit": "sku3.u1", "owner": "w1/1/7"}
             raise Over
     assert await holds.held_units() == ["sku3.u2", "sku3.u3"]
-    assert told.empty()
+    assert end_requests.empty()

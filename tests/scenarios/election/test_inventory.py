@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.election.lock_leak_crash.inventory import GONE, Inventory
+from scenarios.election.lock_leak_crash.inventory import ALREADY_SOLD, Inventory
 from scenarios.kit.calls import OK
 from scenarios.kit.ledger import Ledger
 from scenarios.records import Records
@@ -21,15 +21,15 @@ async def test_requests_are_recorded_and_sold_units_are_not_offered(tmp_path: Pa
     with pytest.RaisesGroup(Over):
         async with asyncio.TaskGroup() as tasks:
             stock = Inventory(1, 2, Ledger.open(tmp_path / "ledger" / "inventory.jsonl", tasks))
-            mine = {"unit": "sku1.u1", "owner": "w1/1/1", "purchase": "p-1"}
-            assert (await stock.held(mine))[0] == OK
+            hold = {"unit": "sku1.u1", "owner": "w1/1/1", "purchase": "p-1"}
+            assert (await stock.held(hold))[0] == OK
             assert (await stock.stock({"sku": "sku1"}))[1] == {"units": ["sku1.u1", "sku1.u2"]}
-            assert (await stock.sell(mine))[0] == OK
+            assert (await stock.sell(hold))[0] == OK
             assert (await stock.stock({"sku": "sku1"}))[1] == {"units": ["sku1.u2"]}
-            assert (await stock.held({**mine, "owner": "w2/2/1"}))[0] == GONE
-            assert (await stock.sell({**mine, "owner": "w2/2/1"}))[0] == OK
+            assert (await stock.held({**hold, "owner": "w2/2/1"}))[0] == ALREADY_SOLD
+            assert (await stock.sell({**hold, "owner": "w2/2/1"}))[0] == OK
             await stock.refuse({"sku": "sku1", "purchase": "p-2"})
             with pytest.raises(AssertionError):
-                await stock.end({**mine, "how": "forgotten"})
+                await stock.end({**hold, "how": "forgotten"})
             raise Over
     assert [line["kind"] for line in Records(tmp_path).ledger("inventory")] == ["held", "sold", "sold", "refused"]

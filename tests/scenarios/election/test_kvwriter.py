@@ -13,20 +13,20 @@ from scenarios.kit.history import History
 from scenarios.records import Records
 
 
-class Store:
+class FakeStore:
     """A fake store that raises the exceptions in `errors` in order. None means success."""
 
     def __init__(self, *errors: Exception | None) -> None:
         self.errors = list(errors)
-        self.asked: list[tuple[str, ...]] = []
+        self.calls: list[tuple[str, ...]] = []
 
     async def put(self, key: str, value: str) -> int:
-        self.asked.append(("put", key, value))
+        self.calls.append(("put", key, value))
         self._fail()
         return 7
 
     async def get(self, key: str) -> KeyValue | None:
-        self.asked.append(("get", key))
+        self.calls.append(("get", key))
         self._fail()
         return KeyValue(key, "seen", 1, 1, 1)
 
@@ -47,7 +47,7 @@ OPERATIONS = [
 
 
 async def test_every_outcome_has_its_record(tmp_path: Path) -> None:
-    store = Store(None, None, OutcomeUnknown("no answer"), Refused("nobody serves"), Refused("nobody serves"))
+    store = FakeStore(None, None, OutcomeUnknown("no answer"), Refused("nobody serves"), Refused("nobody serves"))
     process: Any = SimpleNamespace(
         name="w1",
         args={"operations": OPERATIONS, "every_ms": 0.0},
@@ -55,17 +55,17 @@ async def test_every_outcome_has_its_record(tmp_path: Path) -> None:
         history=History("w1", tmp_path / "history" / "w1.jsonl"),
     )
     await Writer(process, store).run()  # type: ignore[arg-type]
-    assert store.asked == [
+    assert store.calls == [
         ("put", "run:a", "w1-1"),
         ("get", "run:a"),
         ("put", "run:b", "w1-3"),
         ("put", "run:b", "w1-4"),
         ("get", "run:b"),
     ]
-    told = [
+    recorded = [
         (line["index"], line["type"], line["f"], line["value"].get("value")) for line in Records(tmp_path).history("w1")
     ]
-    assert told == [
+    assert recorded == [
         (1, "invoke", "put", "w1-1"),
         (1, "ok", "put", "w1-1"),
         (2, "invoke", "get", None),

@@ -14,12 +14,12 @@ SLUG = "lock-leak-crash"
 @pytest.mark.slow
 def test_broken_strands_five_units_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
-    assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
+    broken, fixed = pair["broken"], pair["canonical"]
+    assert (broken["verdict"], fixed["verdict"], fixed["violations"]["count"]) == ("FAIL", "PASS", 0)
     assert broken["violations"]["by_rule"].keys() == {"stranded_unit", "refused_for_a_stranded_unit"}
     assert broken["violations"]["by_rule"]["stranded_unit"] == 5
     assert broken["violations"]["by_rule"]["refused_for_a_stranded_unit"] >= 10
-    assert canonical["metrics"]["sold"] == broken["metrics"]["sold"] + 5
+    assert fixed["metrics"]["sold"] == broken["metrics"]["sold"] + 5
 
 
 @pytest.mark.slow

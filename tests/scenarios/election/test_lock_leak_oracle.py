@@ -14,7 +14,7 @@ from tests.scenarios.run_dirs import write_ledger, write_lines
 
 S = 1_000_000_000
 DEAD, LIVE = "w1/11", "w2/22"
-CANONICAL = {
+FIXED = {
     "ttl": "2s",
     "heartbeat": "on",
     "crash_cleanup": "off",
@@ -23,7 +23,7 @@ CANONICAL = {
     "crash": "kill",
 }
 CRASH = 1 * S
-ASKED = [5 * S + i for i in range(10)]
+REQUEST_TIMES = [5 * S + i for i in range(10)]
 
 
 def line(at_ns: int, kind: str, unit: str, owner: str, purchase: str = "") -> dict[str, Any]:
@@ -49,19 +49,19 @@ def leak_run(
     held: list[dict[str, Any]] = HELD,
     long: list[dict[str, Any]] = LONG,
     keys: list[dict[str, Any]] | None = None,
-    told: tuple[str, ...] = ("p-6",),
-    asked: list[int] = ASKED,
-    heard: dict[str, str] | None = None,
-    hit: bool = True,
+    confirmed: tuple[str, ...] = ("p-6",),
+    request_times: list[int] = REQUEST_TIMES,
+    outcome_types: dict[str, str] | None = None,
+    fault_injected: bool = True,
     dumped: bool = True,
 ) -> Path:
     """Build a run in which w1 crashes at 1 s with five holds, and w2 has a 5 s checkout.
 
-    `heard` maps purchases to outcome types ("" for none); those in `told` are "ok". `more` extends the inventory's
-    ledger.
+    `outcome_types` maps purchases to outcome types ("" for none); those in `confirmed` are "ok". `more` extends
+    the inventory's ledger.
     """
-    outcomes = dict.fromkeys(told, "ok") | (heard or {})
-    params = {"slug": "lock-leak-crash", "variant": "canonical", "toggles": CANONICAL, "seed": 1, "scale": 1.0}
+    outcomes = dict.fromkeys(confirmed, "ok") | (outcome_types or {})
+    params = {"slug": "lock-leak-crash", "variant": "canonical", "toggles": FIXED, "seed": 1, "scale": 1.0}
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
     (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"id": purchase} for purchase in outcomes]}))
@@ -69,7 +69,7 @@ def leak_run(
         root / "supervisor.jsonl", [{"mono_ns": CRASH, "event": "exited", "process": "w1", "pid": 11, "status": -9}]
     )
     landed = {"mono_ns": CRASH, "do": "kill", "target": "w1", "on": "failpoint:inv.after_hold@w1", "phase": "landed"}
-    write_lines(root / "faults.jsonl", [landed] if hit else [])
+    write_lines(root / "faults.jsonl", [landed] if fault_injected else [])
     write_lines(root / "trace" / "w1.jsonl", [{**taken, "event": "hold.taken"} for taken in held])
     invokes = [
         {
@@ -79,24 +79,24 @@ def leak_run(
             "f": "purchase",
             "value": {"sku": "sku3", "purchase": f"p-{i + 100}"},
         }
-        for i, at in enumerate(asked)
+        for i, at in enumerate(request_times)
     ]
     for i, (purchase, kind) in enumerate(outcomes.items(), 200):
-        of = {
+        invoke = {
             "index": i,
             "time": 2 * S,
             "type": "invoke",
             "f": "purchase",
             "value": {"sku": "sku5", "purchase": purchase},
         }
-        invokes += [of, {**of, "time": 8 * S, "type": kind}] if kind else [of]
+        invokes += [invoke, {**invoke, "time": 8 * S, "type": kind}] if kind else [invoke]
     write_lines(root / "history" / "shopper.jsonl", invokes)
     write_ledger(
         root / "ledger" / "inventory.jsonl",
         sorted([*held, *long, *(more or [])], key=lambda entry: int(entry["mono_ns"])),
     )
-    ends = [{"mono_ns": 12 * S, "kind": "dumped", "keys": 0}] if dumped else []
-    write_ledger(root / "ledger" / "dump.jsonl", [*(keys or []), *ends])
+    dump_summary = [{"mono_ns": 12 * S, "kind": "dumped", "keys": 0}] if dumped else []
+    write_ledger(root / "ledger" / "dump.jsonl", [*(keys or []), *dump_summary])
     return root
 
 
@@ -106,7 +106,7 @@ def judged(run_dir: Path) -> Outcome:
 
 def test_released_units_and_rejections_just_after_the_crash_pass(tmp_path: Path) -> None:
     again = [line(4 * S, "held", "sku3.u1", f"{LIVE}/2", "p-7"), line(5 * S, "sold", "sku3.u1", f"{LIVE}/2", "p-7")]
-    outcome = judged(leak_run(tmp_path, [refused(2 * S), *again], told=("p-6", "p-7")))
+    outcome = judged(leak_run(tmp_path, [refused(2 * S), *again], confirmed=("p-6", "p-7")))
     assert (outcome.verdict, outcome.violations.count) == ("PASS", 0)
     assert (outcome.metrics["sold"], outcome.metrics["refused"]) == (2, 1)
 
@@ -130,38 +130,38 @@ def test_reaped_unit_is_not_stranded(tmp_path: Path) -> None:
 
 def test_double_hold_and_double_sale_are_violations(tmp_path: Path) -> None:
     other = [line(4 * S, "held", "sku5.u1", "w3/33/1", "p-7"), line(5 * S, "sold", "sku5.u1", "w3/33/1", "p-7")]
-    outcome = judged(leak_run(tmp_path, other, told=("p-6", "p-7")))
+    outcome = judged(leak_run(tmp_path, other, confirmed=("p-6", "p-7")))
     assert outcome.violations.by_rule == {"sold_twice": 1, "held_twice": 1}
 
 
 @pytest.mark.parametrize(("kind", "verdict"), [("fail", "FAIL"), ("info", "FAIL"), ("", "VACUOUS")])
 def test_sale_not_confirmed_to_the_shopper_is_a_violation(tmp_path: Path, kind: str, verdict: str) -> None:
-    outcome = judged(leak_run(tmp_path, told=(), heard={"p-6": kind}))
+    outcome = judged(leak_run(tmp_path, confirmed=(), outcome_types={"p-6": kind}))
     assert (outcome.verdict, outcome.violations.by_rule) == (verdict, {"sale_without_a_buyer": 1} if kind else {})
     assert outcome.conditions()["every purchase has a recorded outcome"] is bool(kind)
 
 
 def test_unrequested_sale_is_a_violation(tmp_path: Path) -> None:
-    assert judged(leak_run(tmp_path, told=())).violations.by_rule == {"sale_without_a_buyer": 1}
+    assert judged(leak_run(tmp_path, confirmed=())).violations.by_rule == {"sale_without_a_buyer": 1}
 
 
 def test_confirmed_sale_missing_from_the_ledger_is_a_violation(tmp_path: Path) -> None:
-    outcome = judged(leak_run(tmp_path, told=("p-6", "p-8")))
+    outcome = judged(leak_run(tmp_path, confirmed=("p-6", "p-8")))
     assert outcome.violations.by_rule == {"sale_without_a_line": 1}
 
 
 @pytest.mark.parametrize(
     "changed",
     [
-        {"hit": False},
+        {"fault_injected": False},
         {"held": HELD[:4]},
         {"held": [*HELD, line(950_000_000, "held", "sku1.u1", f"{DEAD}/6")]},
         {"long": [LONG[0], {**LONG[1], "mono_ns": 6 * S}]},
-        {"long": LONG[:1], "told": ()},
-        {"asked": ASKED[:9]},
+        {"long": LONG[:1], "confirmed": ()},
+        {"request_times": REQUEST_TIMES[:9]},
         {"dumped": False},
     ],
-    ids=["no fault", "four units", "six units", "four seconds", "never ended", "nine asked", "no dump"],
+    ids=["no fault", "four units", "six units", "four seconds", "never ended", "nine requests", "no dump"],
 )
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
     assert judged(leak_run(tmp_path, **changed)).verdict == "VACUOUS"

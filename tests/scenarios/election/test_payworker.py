@@ -14,21 +14,21 @@ from tests.scenarios.fake_process import FakeProcess
 ORDERS = [{"id": f"order-{number}", "cents": 1} for number in range(3)]
 
 
-class Locks:
+class FakeLocks:
     """Fake locks that are all free, except for one that is unavailable at first."""
 
     def __init__(self) -> None:
-        self.asked: list[str] = []
+        self.requested: list[str] = []
 
     async def acquire(self, name: str, _owner: str, _ttl_ms: int) -> int | None:
-        self.asked.append(name)
-        return None if self.asked == [order["id"] for order in ORDERS] else 0
+        self.requested.append(name)
+        return None if self.requested == [order["id"] for order in ORDERS] else 0
 
     async def release(self, _name: str, _owner: str) -> bool:
         return True
 
 
-class Answers:
+class FakeServices:
     async def call_until_answered(self, _method: str, **_fields: Any) -> Answer:
         return Answer(0, OK, {"charged": False})
 
@@ -36,22 +36,22 @@ class Answers:
         return Answer(0, OK, {})
 
 
-class HeldBack(FakeProcess):
+class BarrierProcess(FakeProcess):
     """Blocks each charge until all others are ready, like the incident's failpoint."""
 
     def __init__(self, *args: Any) -> None:
         super().__init__(*args)
-        self.all_there = asyncio.Barrier(len(ORDERS))
+        self.barrier = asyncio.Barrier(len(ORDERS))
 
     async def failpoint(self, _name: str, **_fields: Any) -> None:
-        await self.all_there.wait()
+        await self.barrier.wait()
 
 
 async def test_order_without_a_lock_retries_independently_of_the_others(tmp_path: Path) -> None:
     async with asyncio.TaskGroup() as tasks:
         args = {"orders": ORDERS, "ttl_ms": 1_000.0, "poll_ms": 1.0, "watchdog": "off", "check_before_write": "off"}
-        process, locks = HeldBack(tmp_path, args, tasks), Locks()
-        answers = cast(Caller, Answers())
-        await Worker(cast(Process, process), cast(Any, locks), answers, answers).run()
-    assert locks.asked == ["order-0", "order-1", "order-2", "order-2"]
+        process, locks = BarrierProcess(tmp_path, args, tasks), FakeLocks()
+        services = cast(Caller, FakeServices())
+        await Worker(cast(Process, process), cast(Any, locks), services, services).run()
+    assert locks.requested == ["order-0", "order-1", "order-2", "order-2"]
     assert [event for event, _ in process.traced].count("lock.released") == len(ORDERS)

@@ -19,7 +19,7 @@ from tests.cluster.backends.redis.pairs import Pair
 pytestmark = pytest.mark.processes
 
 
-class SomeProcess:
+class ProcessStub:
     name = "m1"
 
     def __init__(self, work: Path, urls: tuple[str, ...], detector: str) -> None:
@@ -66,32 +66,32 @@ async def test_two_monitors_promote_the_replica_and_demote_the_returning_primary
     tmp_path: Path, pair: Pair, detector: str
 ) -> None:
     primary, replica = pair.group.urls
-    process = SomeProcess(tmp_path, pair.group.urls, detector)
-    others_say = asyncio.Event()
-    asked: asyncio.Queue[None] = asyncio.Queue()
+    process = ProcessStub(tmp_path, pair.group.urls, detector)
+    other_monitor_agrees = asyncio.Event()
+    vote_requests: asyncio.Queue[None] = asyncio.Queue()
 
     async def opinion(_args: dict[str, Any]) -> tuple[int, dict[str, Any]]:
-        asked.put_nowait(None)
-        return OK, {"down": others_say.is_set()}
+        vote_requests.put_nowait(None)
+        return OK, {"down": other_monitor_agrees.is_set()}
 
     with pytest.RaisesGroup(Over):
         async with asyncio.timeout(30), asyncio.TaskGroup() as tasks:
             await serve(process.socket_of("m2"), {"opinion": opinion}, tasks)  # m3 is not running
             promoter = Promoter(cast(Process, process))
-            watching = tasks.create_task(promoter.watch())
+            monitoring = tasks.create_task(promoter.monitor_primary())
             pair.processes[0].send_signal(signal.SIGSTOP)
             for _ in range(3):
-                await asked.get()
+                await vote_requests.get()
             assert process.events.empty()
             assert not await _is_primary(replica)
-            others_say.set()
+            other_monitor_agrees.set()
             assert await process.events.get() == "monitor.promoted"
             assert await _is_primary(replica)
             assert (await promoter.opinion({}))[1] == {"down": True}
             pair.processes[0].send_signal(signal.SIGCONT)
             assert await process.events.get() == "monitor.demoted"
             assert not await _is_primary(primary)
-            watching.cancel()
-            await asyncio.wait([watching])
+            monitoring.cancel()
+            await asyncio.wait([monitoring])
             await promoter.close()
             raise Over

@@ -31,23 +31,23 @@ async def urls(tmp_path: Path) -> AsyncIterator[tuple[str, ...]]:
 
 
 @pytest.fixture
-async def duty() -> AsyncIterator[Callable[..., RedisLeaderStore]]:
-    made: list[RedisLeaderStore] = []
+async def open_store() -> AsyncIterator[Callable[..., RedisLeaderStore]]:
+    stores: list[RedisLeaderStore] = []
 
     def make(*urls: str, replicated: bool = False) -> RedisLeaderStore:
-        made.append(RedisLeaderStore(urls, "run:", "duty", replicated=replicated))
-        return made[-1]
+        stores.append(RedisLeaderStore(urls, "run:", "duty", replicated=replicated))
+        return stores[-1]
 
     yield make
-    for one in made:
-        await one.close()
+    for store in stores:
+        await store.close()
 
 
 async def test_lock_is_exclusive_and_job_log_is_shared(
-    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+    urls: tuple[str, ...], open_store: Callable[..., RedisLeaderStore]
 ) -> None:
     # the order of servers does not matter, since the replica reports its role
-    first, second = duty(*urls), duty(*reversed(urls))
+    first, second = open_store(*urls), open_store(*reversed(urls))
     assert await first.acquire("s1", LONG_MS) == 1
     assert await second.acquire("s2", LONG_MS) is None
     assert await second.holder() == "s1"
@@ -60,34 +60,34 @@ async def test_lock_is_exclusive_and_job_log_is_shared(
 
 
 async def test_two_primaries_hand_out_the_same_token(
-    unreachable: str, urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+    unreachable: str, urls: tuple[str, ...], open_store: Callable[..., RedisLeaderStore]
 ) -> None:
     # Wait for replication, so that the rest of the test depends on the partition and not on lag.
-    assert await duty(*urls, replicated=True).acquire("s1", 1) == 1
+    assert await open_store(*urls, replicated=True).acquire("s1", 1) == 1
     replica = RedisClient(urls[1])
     await replica.promote()
     await replica.close()
-    here, there = duty(urls[0], unreachable), duty(unreachable, urls[1])
+    old_side, new_side = open_store(urls[0], unreachable), open_store(unreachable, urls[1])
     tokens = []
-    for side, owner in ((here, "s2"), (there, "s3")):
+    for side, owner in ((old_side, "s2"), (new_side, "s3")):
         while (token := await side.acquire(owner, LONG_MS)) is None:
             pass  # wait out the first holder's 1 ms TTL
         tokens.append(token)
     assert tokens == [2, 2]
-    assert (await here.holder(), await there.holder()) == ("s2", "s3")
+    assert (await old_side.holder(), await new_side.holder()) == ("s2", "s3")
 
 
 async def test_lock_is_released_if_replication_times_out(
-    urls: tuple[str, ...], duty: Callable[..., RedisLeaderStore]
+    urls: tuple[str, ...], open_store: Callable[..., RedisLeaderStore]
 ) -> None:
     replica = RedisClient(urls[1])
     await replica.promote()
     await replica.close()
-    careful = duty(urls[0], replicated=True)
-    assert await careful.acquire("s1", LONG_MS) is None
-    assert await careful.holder() is None
+    replicated_store = open_store(urls[0], replicated=True)
+    assert await replicated_store.acquire("s1", LONG_MS) is None
+    assert await replicated_store.holder() is None
 
 
-async def test_request_fails_without_a_primary(unreachable: str, duty: Callable[..., RedisLeaderStore]) -> None:
+async def test_request_fails_without_a_primary(unreachable: str, open_store: Callable[..., RedisLeaderStore]) -> None:
     with pytest.raises(NoPrimary):
-        await duty(unreachable).acquire("s1", LONG_MS)
+        await open_store(unreachable).acquire("s1", LONG_MS)

@@ -27,24 +27,24 @@ JOBS = [
 ]
 
 
-class PlainDuty:
-    """An in-memory leader lock and job log. With `silent`, it does not respond."""
+class MemoryLeaderStore:
+    """An in-memory leader lock and job log. With `is_unresponsive`, it does not respond."""
 
     def __init__(self, holder: str) -> None:
-        self.on_duty: str | None = holder
-        self.book: set[str] = set()
-        self.silent = False
+        self.owner: str | None = holder
+        self.job_log: set[str] = set()
+        self.is_unresponsive = False
 
     async def holder(self) -> str | None:
-        if self.silent:
+        if self.is_unresponsive:
             raise OutcomeUnknown("no answer")
-        return self.on_duty
+        return self.owner
 
     async def record(self, entry: str) -> None:
-        self.book.add(entry)
+        self.job_log.add(entry)
 
     async def recorded(self) -> set[str]:
-        return set(self.book)
+        return set(self.job_log)
 
 
 class DirectMailer:
@@ -55,7 +55,7 @@ class DirectMailer:
         return Answer(0, *await getattr(self._mailer, method)(args))
 
 
-class SomeProcess:
+class ProcessStub:
     """A process stub. `at` maps failpoints to actions that run once."""
 
     name = "s2"
@@ -74,16 +74,16 @@ class SomeProcess:
         self.at.pop(name, lambda: None)()
 
 
-class Scene:
+class Harness:
     def __init__(self, root: Path, tasks: asyncio.TaskGroup, fence_on_acquire: str = "on") -> None:
         self.root = root
-        self.duty = PlainDuty("me")
+        self.store = MemoryLeaderStore("me")
         self.mailer = Mailer(Ledger.open(root / "ledger" / "mailer.jsonl", tasks), fencing=lambda: True)
-        self.process = SomeProcess(root, fence_on_acquire)
+        self.process = ProcessStub(root, fence_on_acquire)
         caller = cast(Caller, DirectMailer(self.mailer))
-        self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.duty), caller, now_ns())
+        self.scheduler = Scheduler(cast(Process, self.process), cast(Any, self.store), caller, now_ns())
 
-    async def others(self, job: str, batch: int, token: int = 1) -> None:
+    async def send_as_previous_leader(self, job: str, batch: int, token: int = 1) -> None:
         """Record the batches that another scheduler sent earlier."""
         line = {"job": job, "slot": 0, "batch": batch, "first": 1, "last": 1, "token": token, "caller": "s1"}
         await self.mailer.execute(line)
@@ -99,66 +99,66 @@ class _Over(Exception):
 
 
 @asynccontextmanager
-async def scene(root: Path, fence_on_acquire: str = "on") -> AsyncIterator[Scene]:
+async def open_harness(root: Path, fence_on_acquire: str = "on") -> AsyncIterator[Harness]:
     with pytest.RaisesGroup(_Over):
         async with asyncio.TaskGroup() as tasks:
-            yield Scene(root, tasks, fence_on_acquire)
+            yield Harness(root, tasks, fence_on_acquire)
             raise _Over
 
 
-ALL = [("s2", "letter", 0), ("s2", "letter", 1), ("s2", "letter", 2), ("s2", "tick", 0)]
+ALL_BATCHES = [("s2", "letter", 0), ("s2", "letter", 1), ("s2", "letter", 2), ("s2", "tick", 0)]
 
 
 async def test_every_job_runs_once_and_is_logged(tmp_path: Path) -> None:
-    async with scene(tmp_path) as it:
-        await it.scheduler.lead("me", token=2)
-        assert it.sent == ALL
-        assert it.duty.book == {"letter@0", "tick@0"}
+    async with open_harness(tmp_path) as harness:
+        await harness.scheduler.lead("me", token=2)
+        assert harness.sent == ALL_BATCHES
+        assert harness.store.job_log == {"letter@0", "tick@0"}
 
 
 async def test_job_log_tracks_jobs_and_mailer_tracks_batches(tmp_path: Path) -> None:
-    async with scene(tmp_path / "book", fence_on_acquire="off") as it:
-        await it.others("letter", 0)
-        it.duty.book.add("tick@0")
-        await it.scheduler.lead("me", token=2)
+    async with open_harness(tmp_path / "book", fence_on_acquire="off") as harness:
+        await harness.send_as_previous_leader("letter", 0)
+        harness.store.job_log.add("tick@0")
+        await harness.scheduler.lead("me", token=2)
         # The first batch is resent, because the job log lists only complete jobs.
-        assert it.sent == [
+        assert harness.sent == [
             ("s1", "letter", 0),
-            *ALL[:3],
+            *ALL_BATCHES[:3],
         ]
-    async with scene(tmp_path / "mailer") as it:
-        await it.others("letter", 0)
-        await it.others("tick", 0)
-        await it.scheduler.lead("me", token=2)
-        assert it.sent == [("s1", "letter", 0), ("s1", "tick", 0), *ALL[1:3]]
+    async with open_harness(tmp_path / "mailer") as harness:
+        await harness.send_as_previous_leader("letter", 0)
+        await harness.send_as_previous_leader("tick", 0)
+        await harness.scheduler.lead("me", token=2)
+        assert harness.sent == [("s1", "letter", 0), ("s1", "tick", 0), *ALL_BATCHES[1:3]]
 
 
 async def test_leader_with_a_stale_token_sends_nothing(tmp_path: Path) -> None:
-    async with scene(tmp_path) as it:
-        await it.mailer.fence({"token": 7, "caller": "s3"})
-        await it.scheduler.lead("me", token=2)
-        assert it.sent == []
+    async with open_harness(tmp_path) as harness:
+        await harness.mailer.fence({"token": 7, "caller": "s3"})
+        await harness.scheduler.lead("me", token=2)
+        assert harness.sent == []
 
 
 async def test_leader_fenced_mid_job_stops_at_the_first_rejection(tmp_path: Path) -> None:
-    async with scene(tmp_path) as it:
-        fence = it.mailer.fence({"token": 7, "caller": "s3"})
-        it.process.at["sched.after_check_before_execute"] = lambda: asyncio.ensure_future(fence)
-        await it.scheduler.lead("me", token=2)
-        assert it.sent in ([], ALL[:1])  # its first batch races with the newer token
-        assert it.duty.book == set()
+    async with open_harness(tmp_path) as harness:
+        fence = harness.mailer.fence({"token": 7, "caller": "s3"})
+        harness.process.at["sched.after_check_before_execute"] = lambda: asyncio.ensure_future(fence)
+        await harness.scheduler.lead("me", token=2)
+        assert harness.sent in ([], ALL_BATCHES[:1])  # its first batch races with the newer token
+        assert harness.store.job_log == set()
         assert [line["type"] for line in Records(tmp_path).history("s2")][-1] == "fail"
 
 
-@pytest.mark.parametrize("happens", ["another", "nobody answers"])
-async def test_lock_is_checked_before_every_job(tmp_path: Path, happens: str) -> None:
-    async with scene(tmp_path) as it:
+@pytest.mark.parametrize("failure", ["another leader", "store unresponsive"])
+async def test_lock_is_checked_before_every_job(tmp_path: Path, failure: str) -> None:
+    async with open_harness(tmp_path) as harness:
 
-        def lose() -> None:
-            it.duty.on_duty = "somebody else"
-            it.duty.silent = happens == "nobody answers"
+        def lose_leadership() -> None:
+            harness.store.owner = "other"
+            harness.store.is_unresponsive = failure == "store unresponsive"
 
-        it.process.at["sched.after_execute_before_record"] = lose
-        await it.scheduler.lead("me", token=2)
-        assert it.sent == ALL[:3]
-        assert it.duty.book == {"letter@0"}
+        harness.process.at["sched.after_execute_before_record"] = lose_leadership
+        await harness.scheduler.lead("me", token=2)
+        assert harness.sent == ALL_BATCHES[:3]
+        assert harness.store.job_log == {"letter@0"}

@@ -13,7 +13,7 @@ from scenarios.verdict.verdicts import Outcome, judge
 from tests.scenarios.run_dirs import write_ending, write_ledger, write_lines
 
 S = 1_000_000_000
-CANONICAL = {
+FIXED = {
     "lock": "raft",
     "detector": "phi",
     "replication": "async",
@@ -61,13 +61,13 @@ LATE = mail(11 * S, "s1", "tick", 2, kind="rejected")
 GOOD = [*BY_S1, *BY_S3, LATE]
 
 
-def brain_run(
+def build_run(
     root: Path,
     ledger: list[dict[str, Any]] = GOOD,
     *,
-    toggles: dict[str, str] = CANONICAL,
+    toggles: dict[str, str] = FIXED,
     until_ns: int = 10 * S,
-    cut: bool = True,
+    partitioned: bool = True,
     sent_ns: int = 11 * S,
     done: bool = True,
 ) -> Path:
@@ -79,7 +79,7 @@ def brain_run(
     stops = [("stopped", 4 * S), ("continued", until_ns)]
     write_lines(root / "supervisor.jsonl", [{"mono_ns": at, "event": event, "process": "s1"} for event, at in stops])
     landed = {"mono_ns": 4 * S, "do": "cut", "target": "s1 | s3", "on": "trace:x@s1", "phase": "landed"}
-    write_lines(root / "faults.jsonl", [landed] if cut else [])
+    write_lines(root / "faults.jsonl", [landed] if partitioned else [])
     write_lines(
         root / "history" / "s1.jsonl", [{"index": 1, "time": sent_ns, "type": "invoke", "f": "execute", "value": {}}]
     )
@@ -93,7 +93,7 @@ def judged(run_dir: Path) -> Outcome:
 
 
 def test_one_leader_after_the_other_passes(tmp_path: Path) -> None:
-    outcome = judged(brain_run(tmp_path))
+    outcome = judged(build_run(tmp_path))
     assert (outcome.verdict, outcome.violations.count) == ("PASS", 0)
     assert (outcome.metrics["mails"], outcome.metrics["rejections"], outcome.metrics["callers"]) == (22, 1, 2)
 
@@ -107,31 +107,31 @@ def test_each_duplicate_email_is_a_violation_citing_both_records(tmp_path: Path)
         BY_S3[0],
         LATE,
     ]
-    outcome = judged(brain_run(tmp_path, both, toggles=BROKEN))
+    outcome = judged(build_run(tmp_path, both, toggles=BROKEN))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"mailed_twice": 1 + 10 + 1})
     assert outcome.violations.evidence[0].records == ("ledger/mailer.jsonl:2", "ledger/mailer.jsonl:5")
 
 
 def test_with_wait1_the_late_request_alone_satisfies_coverage(tmp_path: Path) -> None:
     late = [*BY_S1, mail(11 * S, "s1", "tick", 2), *({**line, "mono_ns": line["mono_ns"] + 10 * S} for line in BY_S3)]
-    outcome = judged(brain_run(tmp_path, late, toggles={**BROKEN, "replication": "wait1"}))
+    outcome = judged(build_run(tmp_path, late, toggles={**BROKEN, "replication": "wait1"}))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"mailed_twice": 1})
 
 
 def test_missing_and_unexpected_email_are_violations(tmp_path: Path) -> None:
-    outcome = judged(brain_run(tmp_path, [*BY_S1, *BY_S3[:2], mail(9 * S, "s3", "tick", 9, token=7), LATE]))
+    outcome = judged(build_run(tmp_path, [*BY_S1, *BY_S3[:2], mail(9 * S, "s3", "tick", 9, token=7), LATE]))
     assert outcome.violations.by_rule == {"never_mailed": 10, "strange_mail": 1}
 
 
 def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
-    outcome = judged(brain_run(tmp_path / "late", [*BY_S1, *BY_S3[:2], LATE], done=False))
+    outcome = judged(build_run(tmp_path / "late", [*BY_S1, *BY_S3[:2], LATE], done=False))
     assert (outcome.verdict, outcome.violations.count, outcome.conditions()["all schedulers finished"]) == (
         "VACUOUS",
         0,
         False,
     )
-    assert judged(brain_run(tmp_path / "whole", done=False)).verdict == "VACUOUS"
-    assert judged(brain_run(tmp_path / "twice", [*GOOD, BY_S3[0]], done=False)).violations.by_rule == {
+    assert judged(build_run(tmp_path / "whole", done=False)).verdict == "VACUOUS"
+    assert judged(build_run(tmp_path / "twice", [*GOOD, BY_S3[0]], done=False)).violations.by_rule == {
         "mailed_twice": 1
     }
 
@@ -140,7 +140,7 @@ def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> No
     "changed",
     [
         {"until_ns": 6 * S},
-        {"cut": False},
+        {"partitioned": False},
         {"ledger": [{**line, "caller": "s1"} for line in GOOD]},
         {"sent_ns": 3 * S},
         {"ledger": GOOD[:-1]},
@@ -153,13 +153,13 @@ def test_unsent_email_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> No
     ],
     ids=[
         "short pause",
-        "no cut",
-        "nobody else",
+        "no partition",
+        "no other leader",
         "nothing late",
-        "nothing turned away",
+        "nothing rejected",
         "one at a time",
         "a stale holder alone",
     ],
 )
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, changed: dict[str, Any]) -> None:
-    assert judged(brain_run(tmp_path, **changed)).verdict == "VACUOUS"
+    assert judged(build_run(tmp_path, **changed)).verdict == "VACUOUS"

@@ -13,11 +13,11 @@ SLUG = "split-brain-scheduler"
 
 def test_broken_sends_the_newsletter_twice_and_fixed_once(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
-    assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
+    broken, fixed = pair["broken"], pair["canonical"]
+    assert (broken["verdict"], fixed["verdict"], fixed["violations"]["count"]) == ("FAIL", "PASS", 0)
     assert broken["violations"]["by_rule"]["mailed_twice"] >= 2_000
-    assert canonical["metrics"]["mails"] == 2_019
-    assert canonical["metrics"]["rejections"] >= 1
+    assert fixed["metrics"]["mails"] == 2_019
+    assert fixed["metrics"]["rejections"] >= 1
 
 
 def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:

@@ -27,14 +27,14 @@ SLUG = "stale-lock-holder"
 
 def test_broken_has_ten_double_charges_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"duplicate_charge": 10})
-    assert (canonical["verdict"], canonical["violations"]["count"]) == ("PASS", 0)
-    assert canonical["metrics"]["rejections"] == 10
+    assert (fixed["verdict"], fixed["violations"]["count"]) == ("PASS", 0)
+    assert fixed["metrics"]["rejections"] == 10
 
 
 @pytest.mark.parametrize(
-    ("first", "again", "said"),
+    ("first", "second", "expected"),
     [
         (("w2", 2), ("w1", 1), "o1: charged by w2, and again by w1"),  # fencing would reject this charge
         (("w1", 1), ("w2", 2), "o1: charged by w1, then by w2 with a higher token, which fencing accepts"),
@@ -42,14 +42,14 @@ def test_broken_has_ten_double_charges_and_fixed_none(real_runs: RealRuns) -> No
     ],
 )
 def test_double_charge_evidence_says_whether_fencing_would_help(
-    first: tuple[str, int], again: tuple[str, int], said: str
+    first: tuple[str, int], second: tuple[str, int], expected: str
 ) -> None:
     """If the pause ends before the next holder charges, no token is stale."""
     charged = [
-        Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": who, "token": token})
-        for at, (who, token) in enumerate((first, again), 1)
+        Line(f"ledger/payd.jsonl:{at}", {"order": "o1", "caller": caller, "token": token})
+        for at, (caller, token) in enumerate((first, second), 1)
     ]
-    assert [found.text for found in oracle._violations(["o1"], charged, expected_charged={"o1"})] == [said]
+    assert [evidence.text for evidence in oracle._violations(["o1"], charged, expected_charged={"o1"})] == [expected]
 
 
 @pytest.mark.slow
@@ -69,8 +69,10 @@ def test_external_etcd_lock_behaves_like_the_built_in_one(tmp_path: Path) -> Non
     with etcd_running(tmp_path) as url:
         for fencing, verdict, code, charges in (("off", "FAIL", 1, 20), ("on", "PASS", 0, 10)):
             settings = ("--set", "lock=raft", "--set", f"fencing={fencing}", "--set", "ttl_ms=2000")
-            got, outcome = faultline("run", SLUG, *settings, "--backend", f"kv={url}", "--runs", tmp_path / "runs")
-            assert (got, outcome["verdict"]) == (code, verdict), outcome
+            exit_code, outcome = faultline(
+                "run", SLUG, *settings, "--backend", f"kv={url}", "--runs", tmp_path / "runs"
+            )
+            assert (exit_code, outcome["verdict"]) == (code, verdict), outcome
             assert outcome["metrics"]["charges"] == charges
             assert all(outcome["coverage"].values())
 
@@ -85,7 +87,7 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
 
 
 @pytest.mark.parametrize(
-    ("signum", "options", "least"),
+    ("signum", "options", "min_processes"),
     [
         # fraud, payd, w1, the Redis server, and perhaps already w2
         (signal.SIGKILL, (), 4),
@@ -96,7 +98,7 @@ ON_ETCD = ("--set", "lock=raft", "--backend", "kv=etcd")
     ],
 )
 def test_terminated_runner_leaves_nothing_behind(
-    tmp_path: Path, signum: signal.Signals, options: tuple[str, ...], least: int
+    tmp_path: Path, signum: signal.Signals, options: tuple[str, ...], min_processes: int
 ) -> None:
     environment = {name: value for name, value in os.environ.items() if name != "XDG_RUNTIME_DIR"}
     with ExitStack() as stack:
@@ -111,14 +113,14 @@ def test_terminated_runner_leaves_nothing_behind(
             text=True,
         )
         assert runner.stdout is not None
-        said = stack.enter_context(closing(stack.enter_context(runner).stdout))
-        assert said.readline() == "w1\n"
-        below = children_of(zygote_of(runner.pid))
+        stdout = stack.enter_context(closing(stack.enter_context(runner).stdout))
+        assert stdout.readline() == "w1\n"
+        descendants = children_of(zygote_of(runner.pid))
         (incidents,) = Path(base).glob("faultline-*-incidents")
         assert list(incidents.iterdir())
-        assert len(below) >= least
-        assert "T" in map(state_of, below)
-        with closing(ProcessWatcher([*children_of(runner.pid), *below])) as family:
+        assert len(descendants) >= min_processes
+        assert "T" in map(state_of, descendants)
+        with closing(ProcessWatcher([*children_of(runner.pid), *descendants])) as watcher:
             runner.send_signal(signum)
-            assert family.still_there() == []
+            assert watcher.still_there() == []
         assert list(incidents.iterdir()) == []

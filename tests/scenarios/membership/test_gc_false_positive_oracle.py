@@ -10,7 +10,7 @@ from tests.scenarios.synthetic_runs import judged, run_dir
 
 S = 1_000_000_000
 NODES = [f"db{number}" for number in range(1, 7)]
-MARK = {"on_suspect": "mark_down"}
+MARK_DOWN = {"on_suspect": "mark_down"}
 
 
 def supervisor(pause_s: float) -> list[dict]:
@@ -37,7 +37,7 @@ def run(
     lost: tuple[str, ...] = (),
     removed: tuple[tuple[str, float], ...] = (),
     pause_s: float = 1.4,
-    changed=MARK,
+    changed=MARK_DOWN,
     read_s: float = 24,
     **more,
 ):
@@ -50,8 +50,8 @@ def run(
     audit += [
         {"kind": "removal", "by": "db1", "of": node, "epoch": 1, "decided_ns": round(at * S)} for node, at in removed
     ]
-    noticed = [{"event": "store.verdict", "of": "db6", "dead": True, "mono_ns": 19 * S}]
-    traces = {f"trace_{node}": noticed for node in NODES[:5]}
+    detections = [{"event": "store.verdict", "of": "db6", "dead": True, "mono_ns": 19 * S}]
+    traces = {f"trace_{node}": detections for node in NODES[:5]}
     records = {"supervisor": supervisor(pause_s), "history_w1": history, "ledger_auditor": audit, **traces}
     return judged(run_dir(root, "gc-false-positive", "broken", changed, [], **records))
 

@@ -13,19 +13,19 @@ FAULTS = [
     {"step": 1, "do": "cut", "target": "db1 > db2", "mono_ns": 500},
     {"step": 1, "do": "cut", "target": "db1 > db2", "mono_ns": 5_000, "phase": "ended"},
 ]
-STOOD_STILL = [
+COORDINATOR_PAUSE = [
     {"process": "db1", "event": "stopped", "mono_ns": 10_000},
     {"process": "db1", "event": "continued", "mono_ns": 20_000},
 ]
 # Its first run is omitted, because it had already crashed.
-BACK = [{"process": "db3", "event": "started", "mono_ns": 800}]
+THIRD_REPLICA_RESTART = [{"process": "db3", "event": "started", "mono_ns": 800}]
 
 
 def saved(index: int, at: int, cart: str, version: int, acks: list[str]) -> list[dict]:
-    what = {"cart": cart, "version": version}
+    details = {"cart": cart, "version": version}
     return [
-        {"index": index, "time": at, "type": "invoke", "f": "save", "value": what},
-        {"index": index, "time": at + 10, "type": "ok", "f": "save", "value": {**what, "acks": acks}},
+        {"index": index, "time": at, "type": "invoke", "f": "save", "value": details},
+        {"index": index, "time": at + 10, "type": "ok", "f": "save", "value": {**details, "acks": acks}},
     ]
 
 
@@ -43,7 +43,11 @@ def opened(index: int, at: int, cart: str, version: int) -> list[dict]:
 
 
 def run(
-    root: Path, version_seen, second_save_at: int = 1_000, carts_opened: int = 60, supervisor: list[dict] = STOOD_STILL
+    root: Path,
+    version_seen,
+    second_save_at: int = 1_000,
+    carts_opened: int = 60,
+    supervisor: list[dict] = COORDINATOR_PAUSE,
 ):
     shop, visitors = [], []
     for number, cart in enumerate(CARTS):
@@ -76,4 +80,4 @@ def test_run_without_faults_or_reads_is_inconclusive(tmp_path: Path, changes: di
 
 
 def test_run_with_the_third_replica_up_is_inconclusive(tmp_path: Path) -> None:
-    assert run(tmp_path, lambda number: 2, supervisor=[*STOOD_STILL, *BACK]).verdict == "VACUOUS"
+    assert run(tmp_path, lambda number: 2, supervisor=[*COORDINATOR_PAUSE, *THIRD_REPLICA_RESTART]).verdict == "VACUOUS"

@@ -17,20 +17,20 @@ FAULTS = [
 ]
 
 
-def run(root: Path, version_of, confirmed: int = 4_000, asked: int = 10_000, services: int = 20):
+def run(root: Path, version_of, committed_at: int = 4_000, read_at: int = 10_000, services: int = 20):
     admin = [
         {"index": v, "time": at, "type": "ok", "f": "put", "value": {"version": v}}
-        for v, at in ((1, 10), (2, confirmed))
+        for v, at in ((1, 10), (2, committed_at))
     ]
     fleet = []
     for number in range(services):
-        what = {"service": f"svc-{number}", "rack": 5, "asks": "kv5"}
+        details = {"service": f"svc-{number}", "rack": 5, "asks": "kv5"}
         line = {"index": number + 1, "f": "get"}
-        fleet.append({**line, "time": asked + number, "type": "invoke", "value": what})
+        fleet.append({**line, "time": read_at + number, "type": "invoke", "value": details})
         fleet.append(
             {
                 **line,
-                "time": asked + number + 5,
+                "time": read_at + number + 5,
                 "type": "ok",
                 "value": {"service": f"svc-{number}", "version": version_of(number)},
             }
@@ -52,6 +52,8 @@ def test_the_newest_version_is_a_pass(tmp_path: Path) -> None:
     assert run(tmp_path, lambda number: 2).verdict == "PASS"
 
 
-@pytest.mark.parametrize("changes", [{"confirmed": 500}, {"confirmed": 6_000}, {"asked": 2_000}, {"services": 19}])
+@pytest.mark.parametrize(
+    "changes", [{"committed_at": 500}, {"committed_at": 6_000}, {"read_at": 2_000}, {"services": 19}]
+)
 def test_run_without_partition_crash_or_services_is_inconclusive(tmp_path: Path, changes: dict) -> None:
     assert run(tmp_path, lambda number: 2, **changes).verdict == "VACUOUS"

@@ -12,9 +12,9 @@ from scenarios.catalog import load
 from scenarios.verdict.verdicts import Outcome, judge
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
-OLD, DEAR = "https://site.example/00001", "https://site.example/00203"
+OLD, HIGH_VALUE_URL = "https://site.example/00001", "https://site.example/00203"
 NEW = [f"https://site.example/{i:05}" for i in range(200, 400)]  # a 1% budget of 2 pages
-CANONICAL = {"expected_n": "12000", "fpr_monitor": "on", "exact_fallback": "high_value", "autoscale": "off"}
+FIXED = {"expected_n": "12000", "fpr_monitor": "on", "exact_fallback": "high_value", "autoscale": "off"}
 
 
 def served(url: str, *, hub: bool = False) -> dict[str, Any]:
@@ -26,25 +26,25 @@ def bloom_run(
     skipped: list[str],
     *,
     log: list[dict[str, Any]] | None = None,
-    said_fresh: tuple[str, ...] = (),
+    reported_fresh: tuple[str, ...] = (),
     loaded: int = 5_800,
     offered: list[str] = NEW,
     errors: tuple[float, ...] = (0.001,),
     alarms: tuple[int, ...] = (),
-    toggles: dict[str, str] = CANONICAL,
+    toggles: dict[str, str] = FIXED,
 ) -> Path:
     """Build a run with one crawler, in which the URLs in `skipped` are false positives."""
     params = {"slug": "bloom-skips-urls", "variant": "canonical", "toggles": toggles, "seed": 1, "scale": 1.0}
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
     (root / "truth.json").write_bytes(
-        msgspec.json.encode({"workload": [{"url": url, "high_value": url == DEAR} for url in NEW]})
+        msgspec.json.encode({"workload": [{"url": url, "high_value": url == HIGH_VALUE_URL} for url in NEW]})
     )
-    fresh = [url for url in offered if url not in skipped or url in said_fresh]
-    answer = {"fresh": fresh, "seen": [OLD, *(url for url in skipped if url not in said_fresh)]}
-    asked = {"index": 1, "time": 10, "type": "invoke", "f": "offer", "value": {"urls": [*offered, OLD]}}
+    fresh = [url for url in offered if url not in skipped or url in reported_fresh]
+    response = {"fresh": fresh, "seen": [OLD, *(url for url in skipped if url not in reported_fresh)]}
+    invoke = {"index": 1, "time": 10, "type": "invoke", "f": "offer", "value": {"urls": [*offered, OLD]}}
     write_lines(
-        root / "history" / "c1.jsonl", [asked, {"index": 1, "time": 11, "type": "ok", "f": "offer", "value": answer}]
+        root / "history" / "c1.jsonl", [invoke, {"index": 1, "time": 11, "type": "ok", "f": "offer", "value": response}]
     )
     trace = [{"mono_ns": 5, "event": "filter.loaded", "entries": loaded, "offered": loaded, "bits": 1, "error": 0.0}]
     trace += [
@@ -75,7 +75,7 @@ def test_only_skips_beyond_the_budget_are_violations(tmp_path: Path) -> None:
 
 
 def test_one_missed_high_value_page_is_a_violation(tmp_path: Path) -> None:
-    outcome = judged(bloom_run(tmp_path, [DEAR]))
+    outcome = judged(bloom_run(tmp_path, [HIGH_VALUE_URL]))
     assert (outcome.verdict, outcome.violations.by_rule) == ("FAIL", {"high_value_missed": 1})
 
 
@@ -87,7 +87,7 @@ def test_refetching_a_known_page_is_a_violation(tmp_path: Path, again: str) -> N
 
 
 def test_unfetched_page_without_a_false_positive_is_inconclusive(tmp_path: Path) -> None:
-    outcome = judged(bloom_run(tmp_path, [], log=[served(url) for url in NEW if url != DEAR]))
+    outcome = judged(bloom_run(tmp_path, [], log=[served(url) for url in NEW if url != HIGH_VALUE_URL]))
     assert outcome.verdict == "VACUOUS"  # no false positive: the fetch may still happen, or the filter is not the cause
     assert outcome.violations.by_rule == {}
 
@@ -97,7 +97,7 @@ def test_unfetched_page_without_a_false_positive_is_inconclusive(tmp_path: Path)
     [
         {"loaded": 5_799},
         {"offered": NEW[:-1]},
-        {"said_fresh": (NEW[10],), "log": [served(url) for url in NEW if url != NEW[10]]},
+        {"reported_fresh": (NEW[10],), "log": [served(url) for url in NEW if url != NEW[10]]},
         {"errors": (0.001, 0.021)},  # the monitor did not fire
         {"errors": (0.001, 0.021), "alarms": (51,)},  # the alarm was late
         {"alarms": (40,)},  # a false alarm

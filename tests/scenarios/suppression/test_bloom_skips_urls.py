@@ -14,15 +14,15 @@ SLUG = "bloom-skips-urls"
 @pytest.mark.slow
 def test_broken_skips_one_page_in_ten_and_fixed_no_high_value_page(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
-    assert (broken["verdict"], canonical["verdict"], canonical["violations"]["count"]) == ("FAIL", "PASS", 0)
+    broken, fixed = pair["broken"], pair["canonical"]
+    assert (broken["verdict"], fixed["verdict"], fixed["violations"]["count"]) == ("FAIL", "PASS", 0)
     # A single crawler would skip 202. With two, the count varies slightly with their interleaving.
     assert 190 <= broken["metrics"]["skipped"] <= 215
     assert broken["metrics"]["bits"] == 38_341
     assert broken["metrics"]["error_at_start_percent"] == 5.14
-    assert canonical["metrics"]["bits"] == 115_021
-    assert canonical["metrics"]["skipped"] <= 3
-    assert canonical["metrics"]["high_value_missed"] == 0
+    assert fixed["metrics"]["bits"] == 115_021
+    assert fixed["metrics"]["skipped"] <= 3
+    assert fixed["metrics"]["high_value_missed"] == 0
 
 
 @pytest.mark.slow

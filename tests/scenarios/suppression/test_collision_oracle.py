@@ -26,17 +26,17 @@ def charge(intent: dict[str, Any], at: int) -> dict[str, Any]:
     }
 
 
-def story(key: str) -> tuple[Lines, Lines, Lines]:
+def build_records(key: str) -> tuple[Lines, Lines, Lines]:
     """Build the ledger, history and faults of a batch keyed by the fields in `key`, with six lost responses."""
     ledger: Lines = []
     history: Lines = []
     faults: Lines = []
     owner: dict[str, str] = {}
     for number, intent in enumerate(INTENTS):
-        named = "|".join(intent[field] for field in key.split())
-        value = {"intent": intent["id"], "key": named}
+        key_value = "|".join(intent[field] for field in key.split())
+        value = {"intent": intent["id"], "key": key_value}
         history.append({"index": number, "time": number, "type": "invoke", "value": value})
-        fresh = owner.setdefault(named, intent["id"]) == intent["id"]
+        fresh = owner.setdefault(key_value, intent["id"]) == intent["id"]
         if fresh:
             ledger.append(charge(intent, number))
         replayed = not fresh
@@ -52,7 +52,7 @@ def story(key: str) -> tuple[Lines, Lines, Lines]:
     return ledger, history, faults
 
 
-def outcome(
+def run_oracle(
     root: Path, ledger: Lines, history: Lines, faults: Lines, variant: str = "broken", **changed: str
 ) -> Outcome:
     records = {"ledger_payd": ledger, "history_batch": history, "faults": faults}
@@ -60,8 +60,8 @@ def outcome(
 
 
 def test_broad_key_loses_25_payments(tmp_path: Path) -> None:
-    found = outcome(tmp_path, *story("user batch"))
-    assert (found.verdict, found.violations.by_rule, found.metrics["missing_cents"]) == (
+    outcome = run_oracle(tmp_path, *build_records("user batch"))
+    assert (outcome.verdict, outcome.violations.by_rule, outcome.metrics["missing_cents"]) == (
         "FAIL",
         {"silently_lost": 25},
         5_700_00,
@@ -69,8 +69,8 @@ def test_broad_key_loses_25_payments(tmp_path: Path) -> None:
 
 
 def test_full_key_loses_no_payment(tmp_path: Path) -> None:
-    found = outcome(tmp_path, *story("user op entity"), variant="canonical")
-    assert (found.verdict, found.violations.count, found.metrics["missing_cents"]) == ("PASS", 0, 0)
+    outcome = run_oracle(tmp_path, *build_records("user op entity"), variant="canonical")
+    assert (outcome.verdict, outcome.violations.count, outcome.metrics["missing_cents"]) == ("PASS", 0, 0)
 
 
 def _with(line: dict[str, Any], **value: Any) -> dict[str, Any]:
@@ -102,23 +102,23 @@ def _refused(lines: Lines) -> Lines:
     ids=["deleted", "doubled", "refused", "reordered", "another amount"],
 )
 def test_every_mutation_of_a_fixed_run_is_detected(tmp_path: Path, mutate: Any, by_rule: dict[str, int]) -> None:
-    found = outcome(tmp_path, *mutate(*story("user op entity")), variant="canonical")
-    assert found.violations.by_rule == by_rule
-    assert found.verdict == ("FAIL" if by_rule else "PASS")
+    outcome = run_oracle(tmp_path, *mutate(*build_records("user op entity")), variant="canonical")
+    assert outcome.violations.by_rule == by_rule
+    assert outcome.verdict == ("FAIL" if by_rule else "PASS")
 
 
 @pytest.mark.parametrize(
-    ("silences", "verdict", "by_rule"), [(0, "VACUOUS", {}), (3, "VACUOUS", {}), (4, "FAIL", {"outcome_unknown": 1})]
+    ("timeouts", "verdict", "by_rule"), [(0, "VACUOUS", {}), (3, "VACUOUS", {}), (4, "FAIL", {"outcome_unknown": 1})]
 )
 def test_abandoned_payment_has_an_unknown_outcome(
-    tmp_path: Path, silences: int, verdict: str, by_rule: dict[str, int]
+    tmp_path: Path, timeouts: int, verdict: str, by_rule: dict[str, int]
 ) -> None:
-    ledger, history, faults = story("user op entity")
+    ledger, history, faults = build_records("user op entity")
     history = [line for line in history if (line["index"], line["type"]) != (5, "ok")]
-    history += [{"index": 5, "time": 9, "type": "info", "value": {"error": "no answer"}}] * silences
-    found = outcome(tmp_path, ledger, history, faults, variant="canonical")
-    assert (found.verdict, found.violations.by_rule) == (verdict, by_rule)
-    assert found.conditions()["every payment got a response or ran out of retries"] is (silences == 4)
+    history += [{"index": 5, "time": 9, "type": "info", "value": {"error": "no answer"}}] * timeouts
+    outcome = run_oracle(tmp_path, ledger, history, faults, variant="canonical")
+    assert (outcome.verdict, outcome.violations.by_rule) == (verdict, by_rule)
+    assert outcome.conditions()["every payment got a response or ran out of retries"] is (timeouts == 4)
 
 
 @pytest.mark.parametrize(
@@ -134,7 +134,7 @@ def test_abandoned_payment_has_an_unknown_outcome(
             faults,
         ),
     ],
-    ids=["none eaten", "eaten too early", "not asked again", "not from memory", "no key shared"],
+    ids=["no response dropped", "dropped too early", "not retried", "not replayed", "no key shared"],
 )
 def test_run_with_unmet_coverage_is_vacuous(tmp_path: Path, mutate: Any) -> None:
-    assert outcome(tmp_path, *mutate(*story("user batch"))).verdict == "VACUOUS"
+    assert run_oracle(tmp_path, *mutate(*build_records("user batch"))).verdict == "VACUOUS"

@@ -14,14 +14,14 @@ SLUG = "idempotency-key-collision"
 @pytest.mark.slow
 def test_broken_loses_25_payments_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"silently_lost": 25}
     assert (broken["metrics"]["told_ok"], broken["metrics"]["missing_cents"], broken["metrics"]["replays"]) == (
         45,
         5_700_00,
         31,
     )
-    assert (canonical["verdict"], canonical["metrics"]["charges"], canonical["metrics"]["replays"]) == ("PASS", 45, 6)
+    assert (fixed["verdict"], fixed["metrics"]["charges"], fixed["metrics"]["replays"]) == ("PASS", 45, 6)
 
 
 @pytest.mark.slow

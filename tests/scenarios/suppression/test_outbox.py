@@ -35,7 +35,7 @@ def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(
-    ("dedup", "options", "left"),
+    ("dedup", "options", "remaining"),
     [
         (False, {}, [9, 8, 7]),
         (True, {}, [9, None, 8]),
@@ -44,28 +44,28 @@ def test_batch_is_the_oldest_unmarked_rows_even_after_a_restart(tmp_path: Path) 
     ],
 )
 def test_deduplication_key_determines_what_is_a_duplicate(
-    tmp_path: Path, dedup: bool, options: dict[str, bool], left: list[int | None]
+    tmp_path: Path, dedup: bool, options: dict[str, bool], remaining: list[int | None]
 ) -> None:
     """Deliver an event, its duplicate, and a different order with the same payload."""
     with closing(Stock(tmp_path / "db", 10, **options)) as stock:
-        assert [_left(stock, event, dedup=dedup) for event in ("e1", "e1", "e2")] == left
+        assert [_apply_event(stock, event, dedup=dedup) for event in ("e1", "e1", "e2")] == remaining
 
 
-@pytest.mark.parametrize(("in_memory", "left"), [(False, None), (True, 8)])
-def test_deduplication_state_after_a_restart(tmp_path: Path, in_memory: bool, left: int | None) -> None:
+@pytest.mark.parametrize(("in_memory", "remaining"), [(False, None), (True, 8)])
+def test_deduplication_state_after_a_restart(tmp_path: Path, in_memory: bool, remaining: int | None) -> None:
     with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
-        _left(stock, "e1", dedup=True)
+        _apply_event(stock, "e1", dedup=True)
     with closing(Stock(tmp_path / "db", 10, in_memory=in_memory)) as stock:
-        assert _left(stock, "e1", dedup=True) == left
+        assert _apply_event(stock, "e1", dedup=True) == remaining
 
 
 def test_enabling_deduplication_recognizes_earlier_events(tmp_path: Path) -> None:
     with closing(Stock(tmp_path / "db", 10)) as stock:
-        assert _left(stock, "e1", dedup=False) == 9
-        assert _left(stock, "e1", dedup=True) is None
+        assert _apply_event(stock, "e1", dedup=False) == 9
+        assert _apply_event(stock, "e1", dedup=True) is None
 
 
-def _left(stock: Stock, event: str, *, dedup: bool) -> int | None:
+def _apply_event(stock: Stock, event: str, *, dedup: bool) -> int | None:
     """Apply an event and return the remaining stock, or None if the event was dropped."""
     entry = stock.take(event, BODY, "m-1", dedup=dedup)
     assert (entry.kind == "dropped") == (entry.row == 0)

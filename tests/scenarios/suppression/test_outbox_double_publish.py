@@ -18,9 +18,9 @@ SLUG = "outbox-double-publish"
 @pytest.mark.slow
 def test_broken_applies_six_duplicates_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"counted_twice": 6})
-    assert (canonical["verdict"], canonical["violations"]["count"], canonical["metrics"]["dropped"]) == ("PASS", 0, 6)
+    assert (fixed["verdict"], fixed["violations"]["count"], fixed["metrics"]["dropped"]) == ("PASS", 0, 6)
 
 
 @pytest.mark.slow
@@ -39,19 +39,19 @@ def test_incident_reproduces_on_mosquitto(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_incident_reproduces_on_redis(tmp_path: Path) -> None:
     with servers.redis_server(tmp_path) as url:
-        asked = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
-        code, outcome = faultline(*asked)
+        command = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
+        code, outcome = faultline(*command)
         assert (code, outcome["violations"]["by_rule"]) == (1, {"counted_twice": 6}), outcome
-        code, outcome = faultline(*asked, "--variant", "canonical")
+        code, outcome = faultline(*command, "--variant", "canonical")
         assert (code, outcome["verdict"]) == (0, "PASS"), outcome
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)
 def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
-    found = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
-    assert found["QoS 2"]["counted_twice"] == 5
-    assert found["in-memory deduplication"] == {"counted_twice": 1}
-    assert found["deduplication by payload"] == {"never_counted": 2}
-    assert found["mark before publish"] == {"never_counted": 5}
-    assert found["Redis Streams"] == {"counted_twice": 6}
+    rules_by_case = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
+    assert rules_by_case["QoS 2"]["counted_twice"] == 5
+    assert rules_by_case["in-memory deduplication"] == {"counted_twice": 1}
+    assert rules_by_case["deduplication by payload"] == {"never_counted": 2}
+    assert rules_by_case["mark before publish"] == {"never_counted": 5}
+    assert rules_by_case["Redis Streams"] == {"counted_twice": 6}

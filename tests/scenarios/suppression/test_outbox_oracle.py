@@ -12,7 +12,7 @@ from scenarios.catalog import load
 from scenarios.verdict.verdicts import Outcome, judge
 from tests.scenarios.run_dirs import write_ending, write_ledger, write_lines
 
-TOGGLES = {
+SETTINGS = {
     "consumer_dedup": "off",
     "dedup_store": "same_txn",
     "dedup_by": "event_id",
@@ -24,7 +24,7 @@ EVENTS = [f"e{i}" for i in range(7)]
 BATCH = EVENTS[:5]
 FIRST = [("decremented", event) for event in BATCH]
 TWICE = [*FIRST, *FIRST, ("decremented", "e5"), ("decremented", "e5"), ("decremented", "e6")]
-CURED = [
+DEDUPLICATED = [
     *FIRST,
     *(("dropped", event) for event in BATCH),
     ("decremented", "e5"),
@@ -43,24 +43,29 @@ def outbox_run(
     batch: list[str] = BATCH,
     status: int = -9,
     placed: list[str] = EVENTS,
-    wanted: int = 7,
+    order_count: int = 7,
     done: bool = True,
 ) -> Path:
     """Build a run in which the relay crashes at 100 and the inventory at 200, each after its last trace event."""
     params = {
         "slug": "outbox-double-publish",
         "variant": "broken",
-        "toggles": TOGGLES | (toggles or {}),
+        "toggles": SETTINGS | (toggles or {}),
         "seed": 1,
         "scale": 1.0,
     }
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
-    (root / "truth.json").write_bytes(msgspec.json.encode({"workload": [{"id": f"order-{i}"} for i in range(wanted)]}))
+    (root / "truth.json").write_bytes(
+        msgspec.json.encode({"workload": [{"id": f"order-{i}"} for i in range(order_count)]})
+    )
     deaths = (("relay", 100, status), ("inventory", 200, status))
     write_lines(
         root / "supervisor.jsonl",
-        [{"mono_ns": at, "event": "exited", "process": who, "status": how} for who, at, how in deaths],
+        [
+            {"mono_ns": at, "event": "exited", "process": process, "status": exit_status}
+            for process, at, exit_status in deaths
+        ],
     )
     write_lines(
         root / "trace" / "relay.jsonl",
@@ -94,17 +99,17 @@ def test_six_duplicates_are_reported_with_their_records(tmp_path: Path) -> None:
 
 
 def test_duplicates_that_are_dropped_pass(tmp_path: Path) -> None:
-    outcome = judged(outbox_run(tmp_path, CURED, toggles={"consumer_dedup": "on"}))
+    outcome = judged(outbox_run(tmp_path, DEDUPLICATED, toggles={"consumer_dedup": "on"}))
     assert (outcome.verdict, outcome.violations.count, outcome.metrics["dropped"]) == ("PASS", 0, 6)
 
 
 @pytest.mark.parametrize(
     ("ledger", "rules"),
     [
-        (CURED[:-1], {"never_counted": 1}),  # a line deleted
-        ([*CURED, CURED[0]], {"counted_twice": 1}),  # a line duplicated
-        ([*CURED, ("decremented", "e9")], {"strange_event": 1}),
-        (list(reversed(CURED)), {}),  # the order of lines alone is no violation here
+        (DEDUPLICATED[:-1], {"never_counted": 1}),  # a line deleted
+        ([*DEDUPLICATED, DEDUPLICATED[0]], {"counted_twice": 1}),  # a line duplicated
+        ([*DEDUPLICATED, ("decremented", "e9")], {"strange_event": 1}),
+        (list(reversed(DEDUPLICATED)), {}),  # the order of lines alone is no violation here
     ],
 )
 def test_a_changed_ledger_is_a_changed_verdict(
@@ -115,7 +120,7 @@ def test_a_changed_ledger_is_a_changed_verdict(
 
 
 def test_unapplied_event_in_an_unfinished_run_is_inconclusive(tmp_path: Path) -> None:
-    outcome = judged(outbox_run(tmp_path / "late", CURED[:-1], toggles={"consumer_dedup": "on"}, done=False))
+    outcome = judged(outbox_run(tmp_path / "late", DEDUPLICATED[:-1], toggles={"consumer_dedup": "on"}, done=False))
     assert (outcome.verdict, outcome.violations.count) == ("VACUOUS", 0)
     assert outcome.conditions()["the relay and the consumer finished processing"] is False
     assert judged(outbox_run(tmp_path / "twice", TWICE[:-1], done=False)).violations.by_rule == {"counted_twice": 6}
@@ -129,13 +134,13 @@ def test_unapplied_event_in_an_unfinished_run_is_inconclusive(tmp_path: Path) ->
         {"batch": BATCH[:4]},
         {"status": 0},
         {"placed": EVENTS[:6]},
-        {"wanted": 0},
+        {"order_count": 0},
     ],
     ids=[
         "marked already",
         "nothing counted",
         "half a batch",
-        "nobody was killed",
+        "no process was killed",
         "an order is missing",
         "nothing to do",
     ],

@@ -14,10 +14,10 @@ SLUG = "retry-double-charge"
 @pytest.mark.slow
 def test_broken_charges_fifteen_twice_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"double_charge": 15}
-    assert (broken["metrics"]["charges"], canonical["metrics"]["charges"]) == (55, 40)
-    assert (canonical["verdict"], canonical["metrics"]["replayed"], canonical["metrics"]["told_busy"]) == (
+    assert (broken["metrics"]["charges"], fixed["metrics"]["charges"]) == (55, 40)
+    assert (fixed["verdict"], fixed["metrics"]["replayed"], fixed["metrics"]["told_busy"]) == (
         "PASS",
         15,
         5,

@@ -11,10 +11,10 @@ from scenarios.records import Judgement, Params, Records
 from scenarios.transactions._2pc_in_doubt import oracle
 from tests.scenarios.run_dirs import write_ledger, write_lines
 
-DIED, BACK = 1_000, 9_000
+CRASH_MS, RESTART_MS = 1_000, 9_000
 OPEN = tuple(f"t{number}" for number in range(1, 6))
 CENTS = 7
-Told = dict[str, str]
+OutcomeByTransfer = dict[str, str]
 
 
 def prepared(txn: str, at_ms: float, sign: int) -> dict[str, Any]:
@@ -63,26 +63,26 @@ def resolved(at_ms: float, kind: str = "aborted") -> dict[str, list[dict[str, An
 def run_oracle(
     root: Path,
     lines: dict[str, list[dict[str, Any]]],
-    told: Told | None = None,
+    reported: OutcomeByTransfer | None = None,
     scale: float = 1.0,
     kill_point: str = "all_votes_yes",
     end_ms: float = 20_000,
 ) -> Judgement:
-    """Run the oracle. `told` maps transfers to the customers' outcomes, and `end_ms` is the end of the run."""
+    """Run the oracle. `reported` maps transfers to the customers' outcomes, and `end_ms` is the end of the run."""
     params = Params("2pc-in-doubt", "broken", {"protocol": "two-phase", "kill_point": kill_point}, 1, scale)
     root.mkdir(parents=True, exist_ok=True)
     (root / "params.json").write_bytes(msgspec.json.encode(params))
-    wanted = [{"id": f"t{number}", "source": "A1", "target": "B1", "cents": CENTS} for number in range(1, 10)]
-    (root / "truth.json").write_bytes(msgspec.json.encode({"workload": wanted}))
-    lives = [("started", 1, {}), ("exited", DIED, {"status": -9}), ("started", BACK, {})]
-    supervisor = [{"mono_ns": round(at * 1e6), "event": event, "process": "c1", **more} for event, at, more in lives]
+    workload = [{"id": f"t{number}", "source": "A1", "target": "B1", "cents": CENTS} for number in range(1, 10)]
+    (root / "truth.json").write_bytes(msgspec.json.encode({"workload": workload}))
+    events = [("started", 1, {}), ("exited", CRASH_MS, {"status": -9}), ("started", RESTART_MS, {})]
+    supervisor = [{"mono_ns": round(at * 1e6), "event": event, "process": "c1", **more} for event, at, more in events]
     write_lines(root / "supervisor.jsonl", supervisor)
     write_lines(root / "phases.jsonl", [{"mono_ns": round(end_ms * 1e6), "phase": "ending", "done": True}])
-    heard = [
+    history = [
         {"type": kind, "f": "transfer", "value": {"id": txn, "cents": CENTS, "status": 200}}
-        for txn, kind in (told or {}).items()
+        for txn, kind in (reported or {}).items()
     ]
-    write_lines(root / "history" / "payer.jsonl", heard)
+    write_lines(root / "history" / "payer.jsonl", history)
     for bank, ledger in lines.items():
         opened = {"kind": "opened", "accounts": {f"{bank[-1].upper()}1": 10_000}, "at_ns": 0}
         write_ledger(root / "ledger" / f"{bank}.jsonl", [opened, *ledger])
@@ -91,7 +91,7 @@ def run_oracle(
 
 def rules(judgement: Judgement) -> dict[str, int]:
     """Return the violations by rule."""
-    found: dict[str, int] = {}
+    result: dict[str, int] = {}
     for evidence in judgement.violations:
-        found[evidence.rule] = found.get(evidence.rule, 0) + 1
-    return found
+        result[evidence.rule] = result.get(evidence.rule, 0) + 1
+    return result

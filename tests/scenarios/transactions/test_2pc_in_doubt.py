@@ -21,12 +21,12 @@ IN_DOUBT = 5
 
 
 def test_coordinator_outage_blocks_transfers_and_most_local_moves(real_runs: RealRuns) -> None:
-    broken, canonical = (real_runs.pair(SLUG)[variant] for variant in ("broken", "canonical"))
+    broken, fixed = (real_runs.pair(SLUG)[variant] for variant in ("broken", "canonical"))
     assert broken["violations"]["by_rule"].keys() == {"in_doubt"}
     assert broken["metrics"]["longest_in_doubt_ms"] > 8_000
-    assert broken["metrics"]["turned_away"] > 100 > 0 == canonical["metrics"]["turned_away"]
-    assert broken["metrics"]["gave_up_waiting"] > canonical["metrics"]["gave_up_waiting"]
-    assert canonical["metrics"]["committed"] > 2 * broken["metrics"]["committed"]
+    assert broken["metrics"]["turned_away"] > 100 > 0 == fixed["metrics"]["turned_away"]
+    assert broken["metrics"]["gave_up_waiting"] > fixed["metrics"]["gave_up_waiting"]
+    assert fixed["metrics"]["committed"] > 2 * broken["metrics"]["committed"]
 
 
 def test_wrong_guesses_tear_transfers_without_blocking(real_runs: RealRuns) -> None:

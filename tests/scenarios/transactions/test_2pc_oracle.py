@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from tests.scenarios.transactions.in_doubt_runs import (
-    BACK,
     CENTS,
     OPEN,
+    RESTART_MS,
     both,
     ended,
     prepared,
@@ -42,40 +42,42 @@ def test_the_limit_follows_the_scale(tmp_path: Path) -> None:
     assert rules(run_oracle(tmp_path, resolved(2_901), scale=2.0)) == {}
 
 
-CUT_SHORT = "no transfer was interrupted by the end of the run"
+NOT_INTERRUPTED = "no transfer was interrupted by the end of the run"
 
 
-@pytest.mark.parametrize(("end_ms", "found"), [(11_701, {"in_doubt": 1}), (11_700, {"in_doubt": 1}), (11_699, {})])
-def test_unresolved_transfer_is_a_violation_once_overdue(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
+@pytest.mark.parametrize(("end_ms", "result"), [(11_701, {"in_doubt": 1}), (11_700, {"in_doubt": 1}), (11_699, {})])
+def test_unresolved_transfer_is_a_violation_once_overdue(tmp_path: Path, end_ms: float, result: dict[str, int]) -> None:
     lines = resolved(1_500)
     lines["banka"].append(prepared("t9", 9_700, -1))
     judgement = run_oracle(tmp_path, lines, end_ms=end_ms)
-    assert (rules(judgement), judgement.finished[CUT_SHORT]) == (found, bool(found))
+    assert (rules(judgement), judgement.finished[NOT_INTERRUPTED]) == (result, bool(result))
 
 
-@pytest.mark.parametrize(("end_ms", "found"), [(9_800, {}), (12_000, {"in_doubt": 1, "sum": 1, "word": 1})])
-def test_commit_in_flight_at_the_end_is_not_missing_money(tmp_path: Path, end_ms: float, found: dict[str, int]) -> None:
+@pytest.mark.parametrize(("end_ms", "result"), [(9_800, {}), (12_000, {"in_doubt": 1, "sum": 1, "word": 1})])
+def test_commit_in_flight_at_the_end_is_not_missing_money(
+    tmp_path: Path, end_ms: float, result: dict[str, int]
+) -> None:
     """The customer and one bank have the decision, and the other bank would receive it a moment later."""
     lines = resolved(1_500)
     lines["banka"] += [prepared("t9", 9_700, -1), ended("t9", 9_750, -1, "committed")]
     lines["bankb"].append(prepared("t9", 9_700, 1))
-    assert rules(run_oracle(tmp_path, lines, {"t9": "ok"}, end_ms=end_ms)) == found
+    assert rules(run_oracle(tmp_path, lines, {"t9": "ok"}, end_ms=end_ms)) == result
 
 
 def test_half_done_saga_at_the_end_is_not_missing_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"].append(stepped("t9", 9_700, -1, "take"))
     assert rules(run_oracle(tmp_path / "late", lines, end_ms=12_000)) == {"sum": 1}
-    young = run_oracle(tmp_path / "young", lines, end_ms=9_800)
-    assert (rules(young), young.finished[CUT_SHORT]) == ({}, False)
+    not_overdue = run_oracle(tmp_path / "young", lines, end_ms=9_800)
+    assert (rules(not_overdue), not_overdue.finished[NOT_INTERRUPTED]) == ({}, False)
 
 
 def test_mixed_commit_and_abort_is_torn_and_loses_money(tmp_path: Path) -> None:
     lines = resolved(1_500)
     lines["banka"][7] = ended("t1", 1_400, -1, "committed")
-    found = run_oracle(tmp_path, lines)
-    assert rules(found) == {"torn": 1, "sum": 1}
-    assert [evidence.text for evidence in found.violations] == [
+    result = run_oracle(tmp_path, lines)
+    assert rules(result) == {"torn": 1, "sum": 1}
+    assert [evidence.text for evidence in result.violations] == [
         "t1: committed at banka by c1, aborted at bankb by c1",
         f"total balance is {CENTS} cents below the initial 20000 with no transfer open",
     ]
@@ -89,11 +91,11 @@ def test_money_is_not_missing_between_the_two_commits(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("told", "broken"),
+    ("reported", "violations"),
     [({"t1": "ok"}, 1), ({"t1": "fail"}, 0), ({"t1": "info"}, 0), ({"t6": "fail"}, 1), ({"t6": "ok"}, 0)],
 )
-def test_reported_outcome_must_match_the_ledgers(tmp_path: Path, told: dict[str, str], broken: int) -> None:
-    assert rules(run_oracle(tmp_path, resolved(1_500), told)).get("word", 0) == broken
+def test_reported_outcome_must_match_the_ledgers(tmp_path: Path, reported: dict[str, str], violations: int) -> None:
+    assert rules(run_oracle(tmp_path, resolved(1_500), reported)).get("word", 0) == violations
 
 
 @pytest.mark.parametrize(
@@ -122,12 +124,12 @@ def test_half_done_saga_is_a_violation_once_overdue(tmp_path: Path) -> None:
         "bankb": [stepped(txn, 9_100, 1, "give") for txn in OPEN],
     }
     taken["bankb"].append(refused("t7", 9_600, 1))
-    whole = run_oracle(tmp_path / "whole", taken)
-    assert rules(whole) == {}
-    assert all(whole.coverage.values())
-    lacking = run_oracle(tmp_path / "half", {"banka": taken["banka"], "bankb": taken["bankb"][1:]})
-    assert rules(lacking) == {"sum": 1}
-    assert lacking.violations[0].text.endswith("at the end of the run")
+    complete = run_oracle(tmp_path / "whole", taken)
+    assert rules(complete) == {}
+    assert all(complete.coverage.values())
+    incomplete = run_oracle(tmp_path / "half", {"banka": taken["banka"], "bankb": taken["bankb"][1:]})
+    assert rules(incomplete) == {"sum": 1}
+    assert incomplete.violations[0].text.endswith("at the end of the run")
 
 
 def test_reversed_debit_leaves_no_violation(tmp_path: Path) -> None:
@@ -154,5 +156,5 @@ def test_run_without_transfers_after_the_restart_is_inconclusive(tmp_path: Path)
 
 
 def test_empty_run_is_inconclusive(tmp_path: Path) -> None:
-    judgement = run_oracle(tmp_path, both(prepared, "t1", BACK + 1))
+    judgement = run_oracle(tmp_path, both(prepared, "t1", RESTART_MS + 1))
     assert not any(judgement.coverage.values())

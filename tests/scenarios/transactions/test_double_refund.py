@@ -14,10 +14,10 @@ SLUG = "double-refund"
 @pytest.mark.slow
 def test_broken_duplicates_three_refunds_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert broken["violations"]["by_rule"] == {"double_refund": 3}
-    assert (broken["metrics"]["refunds"], canonical["metrics"]["refunds"]) == (43, 40)
-    assert (canonical["verdict"], canonical["metrics"]["replayed"]) == ("PASS", 3)
+    assert (broken["metrics"]["refunds"], fixed["metrics"]["refunds"]) == (43, 40)
+    assert (fixed["verdict"], fixed["metrics"]["replayed"]) == ("PASS", 3)
 
 
 @pytest.mark.slow

@@ -30,7 +30,7 @@ from tests.cluster.backends.etcd.group import Running
 PLAN = (Step("flight", "undo_flight"), Step("mail"), Step("room", "undo_room"), Step("car"))
 
 
-def played(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
+def run_saga(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
     """Run a saga and return its actions in order, and how it ends."""
     saga, actions = Saga("s", {}), []
     while (action := next_action(plan, saga)) is not None:
@@ -40,8 +40,8 @@ def played(plan: Plan, refused: str = "") -> tuple[list[str], Saga]:
 
 
 def test_saga_is_done_after_all_steps() -> None:
-    assert played(PLAN)[0] == ["flight", "mail", "room", "car"]
-    assert played(PLAN)[1].phase == "done"
+    assert run_saga(PLAN)[0] == ["flight", "mail", "room", "car"]
+    assert run_saga(PLAN)[1].phase == "done"
 
 
 @pytest.mark.parametrize(
@@ -54,14 +54,14 @@ def test_saga_is_done_after_all_steps() -> None:
     ],
 )
 def test_completed_steps_are_compensated_in_reverse_order(refused: str, actions: list[str]) -> None:
-    said, saga = played(PLAN, refused)
-    assert said == actions
+    performed, saga = run_saga(PLAN, refused)
+    assert performed == actions
     assert saga.phase == "undone"
     assert saga.version == len(actions)
 
 
 def test_plan_without_compensations_ends_immediately() -> None:
-    assert played((Step("flight"), Step("room")), "room") == (
+    assert run_saga((Step("flight"), Step("room")), "room") == (
         ["flight", "room"],
         Saga("s", {}, at=0, phase="undone", version=2),
     )
@@ -75,11 +75,11 @@ def test_abandoned_saga_is_stuck() -> None:
 @given(undoes=st.lists(st.booleans(), min_size=1, max_size=6), refused=st.integers(0, 6))
 def test_exactly_the_completed_steps_are_compensated_once(undoes: list[bool], refused: int) -> None:
     plan = tuple(Step(f"s{i}", f"u{i}" if undo else "") for i, undo in enumerate(undoes))
-    actions, saga = played(plan, f"s{refused}")
-    stood = min(refused, len(plan))
+    actions, saga = run_saga(plan, f"s{refused}")
+    completed = min(refused, len(plan))
     assert [action for action in actions if action[0] == "s"] == [f"s{i}" for i in range(min(refused + 1, len(plan)))]
     assert [action for action in actions if action[0] == "u"] == (
-        [] if refused >= len(plan) else [f"u{i}" for i in reversed(range(stood)) if undoes[i]]
+        [] if refused >= len(plan) else [f"u{i}" for i in reversed(range(completed)) if undoes[i]]
     )
     assert saga.phase in FINAL_PHASES
 

@@ -19,10 +19,10 @@ SLUG = "saga-no-compensation"
 @pytest.mark.slow
 def test_broken_leaves_twelve_sagas_open_and_fixed_none(real_runs: RealRuns) -> None:
     pair = real_runs.pair(SLUG)
-    broken, canonical = pair["broken"], pair["canonical"]
+    broken, fixed = pair["broken"], pair["canonical"]
     assert (broken["verdict"], broken["violations"]["by_rule"]) == ("FAIL", {"charged_without_room": 12})
-    assert (canonical["verdict"], canonical["violations"]["count"], canonical["metrics"]["refunds"]) == ("PASS", 0, 12)
-    assert canonical["metrics"]["tries"] > 12  # some compensations were retried
+    assert (fixed["verdict"], fixed["violations"]["count"], fixed["metrics"]["refunds"]) == ("PASS", 0, 12)
+    assert fixed["metrics"]["tries"] > 12  # some compensations were retried
 
 
 @pytest.mark.slow
@@ -45,19 +45,19 @@ def test_saga_log_works_on_etcd(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_incident_reproduces_on_redis(tmp_path: Path) -> None:
     with servers.redis_server(tmp_path) as url:
-        asked = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
-        code, outcome = faultline(*asked)
+        command = ("run", SLUG, "--set", "bus=redis", "--backend", f"redis={url}", "--runs", tmp_path / "runs")
+        code, outcome = faultline(*command)
         assert (code, outcome["violations"]["by_rule"]) == (1, {"charged_without_room": 12}), outcome
-        code, outcome = faultline(*asked, "--variant", "canonical")
+        code, outcome = faultline(*command, "--variant", "canonical")
         assert (code, outcome["verdict"]) == (0, "PASS"), outcome
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(500)
 def test_metamorphic_cases_have_expected_outcomes(real_runs: RealRuns) -> None:
-    found = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
-    assert found["compensation with QoS 0"] == {"charged_without_room": 12}
+    rules_by_case = {name: case["outcome"]["violations"]["by_rule"] for name, case in real_runs.cases(SLUG).items()}
+    assert rules_by_case["compensation with QoS 0"] == {"charged_without_room": 12}
     # The message being handled, plus those buffered in the client library.
-    assert found["acknowledge before handling"]["refunded_with_ticket"] == 1
-    assert found["acknowledge after handling, not idempotent"] == {"refunded_twice": 1}
-    assert found["orchestrator without retries"] == {"charged_without_room": 12}
+    assert rules_by_case["acknowledge before handling"]["refunded_with_ticket"] == 1
+    assert rules_by_case["acknowledge after handling, not idempotent"] == {"refunded_twice": 1}
+    assert rules_by_case["orchestrator without retries"] == {"charged_without_room": 12}

@@ -9,21 +9,21 @@ import pytest
 
 from scenarios.transactions._2pc_in_doubt.transfer_saga import LocalSagaLog, ReplicatedSagaLog, TransferSaga
 from tests.scenarios.memory_kv import MemoryKv
-from tests.scenarios.transactions.two_banks import PARTS, Killed, SomeProcess, die, two_banks
+from tests.scenarios.transactions.two_banks import PARTS, Killed, ProcessStub, crash, two_banks
 
-NOBODY = {**PARTS, "bankb": {"account": "B9", "cents": 30}}
-TOO_MUCH = {"banka": {"account": "A1", "cents": -300}, "bankb": {"account": "B1", "cents": 300}}
+UNKNOWN_ACCOUNT = {**PARTS, "bankb": {"account": "B9", "cents": 30}}
+OVERDRAFT = {"banka": {"account": "A1", "cents": -300}, "bankb": {"account": "B1", "cents": 300}}
 
 
 @pytest.mark.parametrize(
     ("parts", "done", "balances"),
-    [(PARTS, True, (70, 130)), (NOBODY, False, (100, 100)), (TOO_MUCH, False, (100, 100))],
+    [(PARTS, True, (70, 130)), (UNKNOWN_ACCOUNT, False, (100, 100)), (OVERDRAFT, False, (100, 100))],
 )
 async def test_money_is_credited_or_refunded(tmp_path: Path, parts: Any, done: bool, balances: tuple[int, int]) -> None:
-    async with two_banks(tmp_path) as scene:
+    async with two_banks(tmp_path) as banks:
         log = LocalSagaLog(tmp_path / "log")
-        assert await TransferSaga(SomeProcess(), log, scene.peers).transfer("t1", parts) is done  # type: ignore[arg-type]
-        assert scene.balances() == balances
+        assert await TransferSaga(ProcessStub(), log, banks.peers).transfer("t1", parts) is done  # type: ignore[arg-type]
+        assert banks.balances() == balances
         assert await log.open() == {}
 
 
@@ -34,14 +34,14 @@ async def test_successor_resumes_without_repeating_steps(tmp_path: Path, replica
     def log() -> Any:
         return ReplicatedSagaLog(kv, "") if replicated else LocalSagaLog(tmp_path / "log")
 
-    async with two_banks(tmp_path) as scene:
+    async with two_banks(tmp_path) as banks:
         with pytest.raises(Killed):
-            await TransferSaga(SomeProcess({"saga.money_nowhere": die}), log(), scene.peers).transfer("t1", PARTS)  # type: ignore[arg-type]
-        assert scene.balances() == (70, 100)
-        assert scene.books["banka"].holder("A1") is None  # no account is locked
+            await TransferSaga(ProcessStub({"saga.money_nowhere": crash}), log(), banks.peers).transfer("t1", PARTS)  # type: ignore[arg-type]
+        assert banks.balances() == (70, 100)
+        assert banks.databases["banka"].holder("A1") is None  # no account is locked
         assert await log().open() == {"t1": PARTS}
-        after = TransferSaga(SomeProcess(), log(), scene.peers)  # type: ignore[arg-type]
-        await after.sweep()
-        await after.sweep()
-        assert scene.balances() == (70, 130)
+        successor = TransferSaga(ProcessStub(), log(), banks.peers)  # type: ignore[arg-type]
+        await successor.sweep()
+        await successor.sweep()
+        assert banks.balances() == (70, 130)
         assert await log().open() == {}

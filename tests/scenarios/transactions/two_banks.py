@@ -22,22 +22,22 @@ class Killed(Exception):
 
 
 class DirectCaller:
-    """A `Caller` without a connection. With `deaf`, requests take effect but their responses are lost."""
+    """A `Caller` without a connection. With `drops_responses`, requests take effect but their responses are lost."""
 
     def __init__(self, bank: Bank) -> None:
         self._bank = bank
-        self.deaf = False
+        self.drops_responses = False
 
     async def call(self, method: str, **args: Any) -> Answer:
         status, body = await getattr(self._bank, method)(args)
-        if self.deaf:
+        if self.drops_responses:
             raise OutcomeUnknown("no answer")
         return Answer(0, status, body)
 
     call_until_answered = call
 
 
-class SomeProcess:
+class ProcessStub:
     """A process stub. `at` maps failpoints to actions."""
 
     name = "c1"
@@ -55,7 +55,7 @@ class SomeProcess:
             await self._at[event]()
 
 
-async def die() -> None:
+async def crash() -> None:
     raise Killed
 
 
@@ -63,30 +63,32 @@ class _Over(Exception):
     pass
 
 
-class Scene:
+class TwoBanks:
     def __init__(self, root: Path, tasks: asyncio.TaskGroup) -> None:
-        self.books = {
+        self.databases = {
             bank: BankDatabase(str(root / f"{bank}.sqlite"), {f"{bank[-1].upper()}{n}": 100 for n in (1, 2)})
             for bank in PARTS
         }
         ledgers = {bank: Ledger.open(root / "ledger" / f"{bank}.jsonl", tasks) for bank in PARTS}
-        self.peers = {bank: DirectCaller(Bank(book, ledgers[bank], 30.0)) for bank, book in self.books.items()}
+        self.peers = {
+            bank: DirectCaller(Bank(database, ledgers[bank], 30.0)) for bank, database in self.databases.items()
+        }
 
     def states(self, txn: str) -> tuple[str, ...]:
-        return tuple(book.state(txn) for book in self.books.values())
+        return tuple(database.state(txn) for database in self.databases.values())
 
     def balances(self) -> tuple[int | None, ...]:
         """Return the balances of A1 and B1."""
-        return self.books["banka"].balance("A1"), self.books["bankb"].balance("B1")
+        return self.databases["banka"].balance("A1"), self.databases["bankb"].balance("B1")
 
 
 @asynccontextmanager
-async def two_banks(root: Path) -> AsyncIterator[Scene]:
+async def two_banks(root: Path) -> AsyncIterator[TwoBanks]:
     try:
         async with asyncio.TaskGroup() as tasks:
-            scene = Scene(root, tasks)
-            yield scene
+            banks = TwoBanks(root, tasks)
+            yield banks
             raise _Over
     except* _Over:
-        for book in scene.books.values():
-            book.close()
+        for database in banks.databases.values():
+            database.close()

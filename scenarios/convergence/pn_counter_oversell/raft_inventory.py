@@ -1,5 +1,7 @@
 """Stock as a single count in the Raft store, updated by compare-and-set (`inventory=cp`).
 
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
 Invariants:
 - The count and the order's receipt change in one transaction, so an order can be retried safely.
 - Without a quorum, a shop can neither sell nor read the stock.
@@ -18,29 +20,29 @@ class RaftInventory:
     def __init__(self, kv: Kv, prefix: str) -> None:
         self._kv = kv
         self._prefix = prefix
-        self._stock = f"{prefix}stock"
+        self._stock_key = f"{prefix}stock"
         self._reads = 0
 
-    async def stock_up(self, units: int) -> None:
+    async def initialize(self, units: int) -> None:
         """Initialize the stock, unless another shop already has."""
-        await self._kv.txn((Compare(self._stock, "create", "=", 0),), (Put(self._stock, str(units)),))
+        await self._kv.txn((Compare(self._stock_key, "create", "=", 0),), (Put(self._stock_key, str(units)),))
 
     async def sell(self, order: str) -> bool:
         """Sell one unit. Return False if the stock is sold out."""
-        receipt = f"{self._prefix}order/{order}"
-        while await self._kv.get(receipt) is None:
-            entry = await self._kv.get(self._stock)
+        receipt_key = f"{self._prefix}order/{order}"
+        while await self._kv.get(receipt_key) is None:
+            entry = await self._kv.get(self._stock_key)
             assert entry is not None
             remaining = int(entry.value) - 1
             if remaining < 0:
                 return False
-            unchanged = Compare(self._stock, "mod", "=", entry.mod_revision)
-            await self._kv.txn((unchanged,), (Put(self._stock, str(remaining)), Put(receipt, "sold")))
+            unchanged = Compare(self._stock_key, "mod", "=", entry.mod_revision)
+            await self._kv.txn((unchanged,), (Put(self._stock_key, str(remaining)), Put(receipt_key, "sold")))
         return True
 
-    async def look(self) -> dict[str, Any]:
+    async def read_stock(self) -> dict[str, Any]:
         """Return the current stock. Every read is up to date, so each one counts as a sync."""
-        entry = await self._kv.get(self._stock)
+        entry = await self._kv.get(self._stock_key)
         assert entry is not None
         self._reads += 1
         return {"stock": int(entry.value), "may_sell": int(entry.value), "exchanges": self._reads}

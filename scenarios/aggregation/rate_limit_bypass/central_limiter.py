@@ -1,5 +1,7 @@
 """Rate limiters that call Redis on every request, so all gateways share one count per user (the fixed variant).
 
+Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
+
 A counter must have a TTL, or its user is eventually locked out for good. A crash can separate `INCR` from `EXPIRE`
 unless both run in one script.
 
@@ -10,19 +12,19 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
-from scenarios.aggregation.rate_limit_bypass.shared import SharedCounts
+from scenarios.aggregation.rate_limit_bypass.shared_counters import SharedCounters
 from scenarios.kit.limiter import Limit
 
 # Increment and return the count. The first increment sets a TTL of ARGV[1] ms.
-COUNT = """
+INCR_WITH_TTL_SCRIPT = """
 local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
 return count
 """
-INCR = "return redis.call('INCR', KEYS[1])"
-EXPIRE = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])"
+INCR_SCRIPT = "return redis.call('INCR', KEYS[1])"
+EXPIRE_SCRIPT = "return redis.call('PEXPIRE', KEYS[1], ARGV[1])"
 # Return 1 if the request is admitted. ARGV: limit, window in ms. Scores are the server's time in microseconds.
-SLIDE = """
+SLIDING_WINDOW_SCRIPT = """
 local time = redis.call('TIME')
 local now = time[1] * 1000000 + time[2]
 redis.call('ZREMRANGEBYSCORE', KEYS[1], '-inf', now - ARGV[2] * 1000)
@@ -37,38 +39,44 @@ return 1
 class CentralCounter:
     """A fixed-window limiter whose window starts at the user's first request.
 
-    `atomic` returns whether to set the TTL in the same script as the increment. `counted` is a failpoint that is
-    awaited after a window's first increment, and before the separate EXPIRE call if there is one.
+    `atomic` returns whether to set the TTL in the same script as the increment. `after_first_increment` is a failpoint
+    that is awaited after a window's first increment, and before the separate EXPIRE call if there is one.
     """
 
     def __init__(
-        self, counts: SharedCounts, limit: Limit, atomic: Callable[[], bool], counted: Callable[[], Awaitable[None]]
+        self,
+        counters: SharedCounters,
+        limit: Limit,
+        atomic: Callable[[], bool],
+        after_first_increment: Callable[[], Awaitable[None]],
     ) -> None:
-        self._counts = counts
+        self._counters = counters
         self._limit = limit
         self._atomic = atomic
-        self._after_first_increment = counted
+        self._after_first_increment = after_first_increment
 
     async def admit(self, user: str, _now_ms: float) -> bool:
         period_ms = round(self._limit.period_ms)
         atomic = self._atomic()
         if atomic:
-            count: int = await self._counts.script(COUNT, user, period_ms)
+            count: int = await self._counters.script(INCR_WITH_TTL_SCRIPT, user, period_ms)
         else:
-            count = await self._counts.script(INCR, user)
+            count = await self._counters.script(INCR_SCRIPT, user)
         if count == 1:
             await self._after_first_increment()
             if not atomic:
-                await self._counts.script(EXPIRE, user, period_ms)
+                await self._counters.script(EXPIRE_SCRIPT, user, period_ms)
         return count <= self._limit.requests
 
 
 class CentralSlidingLog:
     """A sliding-window limiter that stores the timestamps of admitted requests in a sorted set."""
 
-    def __init__(self, counts: SharedCounts, limit: Limit) -> None:
-        self._counts = counts
+    def __init__(self, counters: SharedCounters, limit: Limit) -> None:
+        self._counters = counters
         self._limit = limit
 
     async def admit(self, user: str, _now_ms: float) -> bool:
-        return bool(await self._counts.script(SLIDE, user, self._limit.requests, round(self._limit.period_ms)))
+        return bool(
+            await self._counters.script(SLIDING_WINDOW_SCRIPT, user, self._limit.requests, round(self._limit.period_ms))
+        )

@@ -1,5 +1,7 @@
 """A peer-to-peer editing session (`topology=p2p`): each editor serves its own operations and polls the others'.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 An editor starts polling only after its first local edit, so the first edits of all editors are concurrent.
 """
 
@@ -11,8 +13,8 @@ from typing import Any
 
 import msgspec
 
-from scenarios.convergence.ot_divergence.keystrokes import draft, editors
-from scenarios.convergence.ot_divergence.operation import NOTHING, Operation
+from scenarios.convergence.ot_divergence.keystrokes import active_editors, initial_text
+from scenarios.convergence.ot_divergence.operation import NO_OP, Operation
 from scenarios.convergence.ot_divergence.peers import Peer, Request
 from scenarios.kit.calls import OK, Caller, serve
 from scenarios.kit.process import Process
@@ -22,13 +24,13 @@ class PeerSession:
     """A `Session` that exchanges operations directly with the other editors."""
 
     def __init__(self, process: Process) -> None:
-        self.changed: Callable[[Operation], None] = lambda _operation: None
-        self.dropped: Callable[[], None] = lambda: None
+        self.on_change: Callable[[Operation], None] = lambda _operation: None
+        self.on_edits_dropped: Callable[[], None] = lambda: None
         self.settled = asyncio.Event()
         self._process = process
-        self._names = editors(process.toggle("edits"))
-        self._site = self._names.index(process.name)
-        self._peer = Peer(self._site, len(self._names), draft(process.args["workload"]))
+        self._editors = active_editors(process.toggle("edits"))
+        self._site = self._editors.index(process.name)
+        self._peer = Peer(self._site, len(self._editors), initial_text(process.args["workload"]))
         self._local_requests: list[Request] = []
         self._finished_sites: set[int] = set()
         self._new_request = asyncio.Condition()
@@ -40,7 +42,7 @@ class PeerSession:
 
     @property
     def revision(self) -> int:
-        return sum(self._peer.seen)
+        return sum(self._peer.version)
 
     @property
     def pending(self) -> int:
@@ -52,15 +54,15 @@ class PeerSession:
 
     async def open(self) -> None:
         await serve(self._process.socket_of(self._process.name), {"follow": self._handle_follow}, self._process.tasks)
-        for name in self._names:
+        for name in self._editors:
             if name != self._process.name:
                 self._process.tasks.create_task(self._follow(name))
 
-    def edit(self, operation: Operation, keys: int) -> None:
-        self._add_own_request(self._peer.edit(operation, keys))
+    def edit(self, operation: Operation, keystroke_count: int) -> None:
+        self._add_own_request(self._peer.edit(operation, keystroke_count))
 
     def leave(self) -> None:
-        self._add_own_request(self._peer.edit(NOTHING, 0, last=True))
+        self._add_own_request(self._peer.edit(NO_OP, 0, is_final=True))
         self._check_settled()
 
     def _add_own_request(self, request: Request) -> None:
@@ -90,18 +92,18 @@ class PeerSession:
             for request in requests:
                 for applied, operation in self._peer.receive(request):
                     self._record_received_request(applied)
-                    self.changed(operation)
+                    self.on_change(operation)
             self._check_settled()
 
     def _record_received_request(self, request: Request) -> None:
         """Trace a remote operation. `pending` is the number of local operations that its author had not seen."""
-        unseen = len(self._local_requests) - request.seen[self._site]
-        self._process.trace("text.heard", by=self._names[request.site], keys=request.keys, pending=unseen)
-        if request.last:
+        unseen = len(self._local_requests) - request.version[self._site]
+        self._process.trace("text.heard", by=self._editors[request.site], keys=request.keystroke_count, pending=unseen)
+        if request.is_final:
             self._finished_sites.add(request.site)
 
     def _check_settled(self) -> None:
         """Set `settled` once every editor has finished."""
-        own = {self._site} if self._local_requests and self._local_requests[-1].last else set()
-        if len(self._finished_sites | own) == len(self._names):
+        own_site = {self._site} if self._local_requests and self._local_requests[-1].is_final else set()
+        if len(self._finished_sites | own_site) == len(self._editors):
             self.settled.set()

@@ -1,5 +1,7 @@
 """Stock as a single count on one Redis server, checked and decremented by a Lua script (`inventory=redis`).
 
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
 Invariants:
 - The count and the order's receipt change atomically, so an order can be retried safely.
 - A shop that cannot reach Redis sells nothing. The count is not replicated and is lost with the server.
@@ -17,14 +19,14 @@ from cluster.backends.redis.client import RedisClient
 from cluster.core.errors import OutcomeUnknown
 
 # KEYS: stock, order receipt. Returns 1 if sold. A bare DECR would go below zero and count a retried order twice.
-SELL = """
+SELL_SCRIPT = """
 if redis.call('EXISTS', KEYS[2]) == 1 then return 1 end
 if tonumber(redis.call('GET', KEYS[1])) <= 0 then return 0 end
 redis.call('DECR', KEYS[1])
 redis.call('SET', KEYS[2], 'sold')
 return 1
 """
-STOCK_UP = "return redis.call('SETNX', KEYS[1], ARGV[1])"
+INITIALIZE_SCRIPT = "return redis.call('SETNX', KEYS[1], ARGV[1])"
 
 
 class RedisInventory:
@@ -33,27 +35,27 @@ class RedisInventory:
     def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
         self._redis = redis
         self._prefix = prefix
-        self._stock = f"{prefix}stock"
+        self._stock_key = f"{prefix}stock"
         self._timeout_s = timeout_ms / 1_000
         self._reads = 0
 
-    async def stock_up(self, units: int) -> None:
+    async def initialize(self, units: int) -> None:
         """Initialize the stock, unless another shop already has."""
-        await self._redis.script(STOCK_UP, (self._stock,), units)
+        await self._redis.script(INITIALIZE_SCRIPT, (self._stock_key,), units)
 
     async def sell(self, order: str) -> bool:
         """Sell one unit. Return False if the stock is sold out."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                return bool(await self._redis.script(SELL, (self._stock, f"{self._prefix}order/{order}")))
+                return bool(await self._redis.script(SELL_SCRIPT, (self._stock_key, f"{self._prefix}order/{order}")))
         except (RedisError, OSError, TimeoutError) as error:
             raise OutcomeUnknown(f"no response from Redis: {error}") from None
 
-    async def look(self) -> dict[str, Any]:
+    async def read_stock(self) -> dict[str, Any]:
         """Return the current stock. Every read is up to date, so each one counts as a sync."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                remaining = int(await self._redis.get(self._stock) or 0)
+                remaining = int(await self._redis.get(self._stock_key) or 0)
         except (RedisError, OSError, TimeoutError) as error:
             raise Refused(f"no response from Redis: {error}") from None
         self._reads += 1

@@ -12,4 +12,7 @@ def test_user_is_seen_by_own_shard_and_neighbors(overlap: str, sightings: int) -
     own = [range(first, first + 6) for first in range(0, 60, 6)]
     seen = _users_seen_by_shard(own, overlap)
     assert sum(map(len, seen)) == sightings
-    assert all({*users} <= {*found} and len({*found}) == len(found) for users, found in zip(own, seen, strict=True))
+    assert all(
+        {*users} <= {*shard_users} and len({*shard_users}) == len(shard_users)
+        for users, shard_users in zip(own, seen, strict=True)
+    )

@@ -1,5 +1,7 @@
 """A fixed-window rate limiter that counts all clients in one Count-Min sketch, with optional exact counters.
 
+Part of the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary visitors.
+
 Invariants:
 - Every request is counted, even a rejected one. A request is admitted while the client's estimate is within its limit.
 - The window ends for all clients at once and resets the sketch. Changing the sketch's shape or update rule also resets
@@ -37,27 +39,27 @@ class SketchLimiter:
         self._limit = limit
         self._quota_of = quota_of
         self._settings = settings
-        self._until_ms = 0.0
+        self._window_end_ms = 0.0
         self._reset(settings())
 
     def _reset(self, settings: Settings) -> None:
         self._active_settings = settings
         self.sketch = CountMin(settings.shape, conservative=settings.conservative)
-        self._exact: Counter[str] = Counter()
+        self._exact_counts: Counter[str] = Counter()
 
     async def admit(self, user: str, now_ms: float) -> bool:
         """Count a request and return whether it is within the client's limit."""
         settings = self._settings()
-        window_ended = now_ms >= self._until_ms
+        window_ended = now_ms >= self._window_end_ms
         if window_ended or (settings.shape, settings.conservative) != (
             self._active_settings.shape,
             self._active_settings.conservative,
         ):
             self._reset(settings)
         if window_ended:
-            self._until_ms = now_ms + self._limit.period_ms
+            self._window_end_ms = now_ms + self._limit.period_ms
         quota = self._quota_of(user)
         if quota is not None and settings.exact:
-            self._exact[user] += 1
-            return self._exact[user] <= quota
+            self._exact_counts[user] += 1
+            return self._exact_counts[user] <= quota
         return self.sketch.add(user) <= (quota or self._limit.requests)

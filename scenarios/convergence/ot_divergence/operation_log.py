@@ -1,5 +1,7 @@
 """The server side of operational transformation: a totally ordered log of operations. No I/O.
 
+Part of the ot-divergence incident, in which the copies of a shared document diverge under concurrent edits.
+
 Invariants:
 - Revision n is the text after the first n entries, and every editor receives the same entries in the same order.
 - An operation based on an older revision is transformed over all later entries. No pair of operations is ever
@@ -21,28 +23,28 @@ class Submission(msgspec.Struct, frozen=True, array_like=True):
     """An operation that an editor sends to the server.
 
     Attributes:
-        number: The author's sequence number, starting at 1.
+        sequence: The author's sequence number, starting at 1.
         revision: The revision that the operation is based on.
-        keys: The number of keystrokes in the operation.
-        last: Whether the author has finished editing.
+        keystroke_count: The number of keystrokes in the operation.
+        is_final: Whether the author has finished editing.
     """
 
-    by: str
-    number: int
+    author: str
+    sequence: int
     revision: int
     operation: Operation
-    keys: int
-    last: bool = False
+    keystroke_count: int
+    is_final: bool = False
 
 
 class Entry(msgspec.Struct, frozen=True, array_like=True):
     """A submission after transformation, as broadcast to all editors."""
 
-    by: str
-    number: int
+    author: str
+    sequence: int
     operation: Operation
-    keys: int
-    last: bool = False
+    keystroke_count: int
+    is_final: bool = False
 
 
 class OperationLog:
@@ -51,7 +53,7 @@ class OperationLog:
     def __init__(self, text: str) -> None:
         self.text = text
         self.entries: list[Entry] = []
-        self._numbers: dict[str, int] = {}
+        self._last_sequences: dict[str, int] = {}
 
     @property
     def revision(self) -> int:
@@ -59,20 +61,22 @@ class OperationLog:
 
     def append(self, submission: Submission) -> Entry | None:
         """Transform and append a submission. Return None if it is a duplicate."""
-        last_number = self._numbers.get(submission.by, 0)
-        assert submission.number <= last_number + 1, "an editor must submit operations in sequence"
+        last_sequence = self._last_sequences.get(submission.author, 0)
+        assert submission.sequence <= last_sequence + 1, "an editor must submit operations in sequence"
         assert submission.revision <= self.revision, "an operation cannot be based on a future revision"
-        if submission.number <= last_number:
+        if submission.sequence <= last_sequence:
             return None
         operation = submission.operation
         for entry in self.entries[submission.revision :]:
             operation = transform(operation, entry.operation, first=False)
         self.text = apply(self.text, operation)
-        self._numbers[submission.by] = submission.number
-        entry = Entry(submission.by, submission.number, operation, submission.keys, submission.last)
+        self._last_sequences[submission.author] = submission.sequence
+        entry = Entry(
+            submission.author, submission.sequence, operation, submission.keystroke_count, submission.is_final
+        )
         self.entries.append(entry)
         return entry
 
-    def number_of(self, author: str) -> int:
+    def last_sequence_of(self, author: str) -> int:
         """Return the sequence number of the author's last accepted operation, or 0."""
-        return self._numbers.get(author, 0)
+        return self._last_sequences.get(author, 0)

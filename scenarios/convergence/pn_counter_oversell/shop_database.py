@@ -1,5 +1,7 @@
 """A shop's SQLite database: its counter state and its confirmed orders.
 
+Part of the pn-counter-oversell incident, in which two shops sell the same stock during a partition.
+
 Invariants:
 - An order and its counter decrement commit in one transaction before the customer gets a response. Otherwise the shop
   could sell the same units again after a crash.
@@ -20,6 +22,8 @@ _SCHEMA = (
 
 
 class ShopDatabase:
+    """The persistent state of one shop."""
+
     def __init__(self, path: Path | str) -> None:
         self._db = open_db(path, *_SCHEMA)
 
@@ -39,14 +43,16 @@ class ShopDatabase:
             if state is not None:
                 self.save_state(state)
 
-    def has(self, order: str) -> bool:
+    def has_order(self, order: str) -> bool:
+        """Return whether an order is already confirmed."""
         return self._db.execute("SELECT 1 FROM orders WHERE id = ?", (order,)).fetchone() is not None
 
-    def unsent(self) -> list[str]:
+    def unsent_orders(self) -> list[str]:
         """Return the orders that the warehouse has not acknowledged, oldest first."""
         return [order for (order,) in self._db.execute("SELECT id FROM orders WHERE NOT sent ORDER BY number")]
 
     def mark_sent(self, order: str) -> None:
+        """Record that the warehouse has acknowledged an order."""
         self._db.execute("UPDATE orders SET sent = 1 WHERE id = ?", (order,))
 
     def close(self) -> None:

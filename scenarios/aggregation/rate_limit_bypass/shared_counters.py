@@ -1,5 +1,7 @@
 """Access to the per-user counters in Redis, with a timeout, a circuit breaker and a fail-open or fail-closed policy.
 
+Part of the rate-limit-bypass incident, in which five API gateways each enforce a rate limit separately.
+
 Invariants:
 - Redis runs a script atomically, but after a timeout the caller cannot know whether it ran.
 - After a failure, calls are skipped for a while, so that requests do not each wait for the timeout.
@@ -22,7 +24,7 @@ class CountersUnavailable(FaultlineError):
     """Redis did not respond, or the circuit breaker is open."""
 
 
-class SharedCounts:
+class SharedCounters:
     """A client for the shared counters. `timeout_ms` is both the call timeout and the back-off after a failure."""
 
     def __init__(self, redis: RedisClient, prefix: str, timeout_ms: float) -> None:
