@@ -3,8 +3,8 @@
 Runs as the process `edge` in the cms-collateral incident, in which an undersized Count-Min sketch rate-limits ordinary
 visitors.
 
-Broken: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed: the sketch is 2048x4,
-partners have exact counters, and an alarm fires when the error bound gets too high.
+Broken variant: all clients share a 256x2 sketch, so visitors inherit the counts of heavy clients. Fixed variant: the
+sketch is 2048x4, partners have exact counters, and an alarm fires when the error bound gets too high.
 
 Process args:
     service: The upstream process.

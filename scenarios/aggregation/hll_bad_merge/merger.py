@@ -3,8 +3,8 @@
 Runs as the process `merger` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches gives a
 wrong user count.
 
-Broken: it takes the maximum of each register without checking that the sketches are compatible. Fixed: it merges
-compatible sketches with Redis PFMERGE.
+Broken variant: this process takes the maximum of each register without checking that the sketches are compatible. Fixed
+variant: it merges compatible sketches with Redis PFMERGE.
 
 Invariants:
 - The published total, or the reason for rejecting the sketches, is recorded in the ledger before it is shown.

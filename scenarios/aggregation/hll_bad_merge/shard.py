@@ -3,8 +3,8 @@
 Runs as the processes `s1` to `s10` in the hll-bad-merge incident, in which merging incompatible HyperLogLog sketches
 gives a wrong user count.
 
-Broken: each shard has its own hash seed, and two shards use a lower precision. Fixed: all shards share one seed and one
-precision.
+Broken variant: each shard has its own hash seed, and two shards use a lower precision. Fixed variant: all shards share
+one seed and one precision.
 
 Process args:
     number: The shard number, 1 to 10.

@@ -3,8 +3,8 @@
 Runs as the processes `gw1` to `gw5` in the rate-limit-bypass incident, in which five API gateways each enforce a rate
 limit separately.
 
-Broken: each gateway counts locally. Fixed: all gateways share one counter in Redis. The other limiters are used by the
-metamorphic cases.
+Broken variant: each gateway counts locally. Fixed variant: all gateways share one counter in Redis. The other limiters
+are used by the metamorphic cases.
 
 Process args:
     service: The upstream process.

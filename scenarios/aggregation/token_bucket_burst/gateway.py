@@ -3,7 +3,7 @@
 Runs as the process `gateway` in the token-bucket-burst incident, in which an oversized token bucket admits a burst that
 overloads a fraud service.
 
-Broken: the capacity is 6,000, a full minute of tokens. Fixed: the capacity is 200.
+Broken variant: the capacity is 6,000, a full minute of tokens. Fixed variant: the capacity is 200.
 
 Process args:
     service: The upstream process.

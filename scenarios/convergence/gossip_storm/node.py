@@ -3,8 +3,8 @@
 Runs as the processes `n1` to `n50` in the gossip-storm incident, in which a Redis-style cluster gossips slot moves too
 slowly during a rolling restart.
 
-Broken: each gossip message carries the entries of two random nodes. Fixed: messages carry the entries that the receiver
-lacks, with push-pull and a temporary fanout boost.
+Broken variant: each gossip message carries the entries of two random nodes. Fixed variant: messages carry the entries
+that the receiver lacks, with push-pull and a temporary fanout boost.
 
 The node persists a map change before acting on it, and a restarted node resumes from the saved map.
 

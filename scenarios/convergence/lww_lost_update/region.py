@@ -6,8 +6,8 @@ resolution drops profile updates.
 In round 1, the regions update different fields of each profile concurrently. In round 2, both update the email address:
 Europe a second after America, and after reading America's value. Europe reads the profiles back after each round.
 
-Broken: whole profiles are written with skewed wall-clock timestamps. Fixed: each field is a column, clocks are
-synchronized, and email updates are conditional.
+Broken variant: whole profiles are written with skewed wall-clock timestamps. Fixed variant: each field is a column,
+clocks are synchronized, and email updates are conditional.
 
 Process args:
     users: The workload.

@@ -3,8 +3,9 @@
 Runs as the process `docs` in the ot-divergence incident, in which the copies of a shared document diverge under
 concurrent edits.
 
-Broken (`save=last_wins`): any saved text overwrites the document. Fixed (`save=revision_checked`): a save is accepted
-only if it matches the server's text. With `topology=p2p`, the server has no current text to compare with.
+Broken variant (`save=last_wins`): any saved text overwrites the document. Fixed variant (`save=revision_checked`): a
+save is accepted only if it matches the server's text. With `topology=p2p`, the server has no current text to compare
+with.
 
 An operation is recorded in the ledger before it is published to followers.
 

@@ -3,8 +3,8 @@
 Runs as the processes `alice`, `bob` and `carol` in the ot-divergence incident, in which the copies of a shared document
 diverge under concurrent edits.
 
-Broken: remote operations are applied at their original positions. Fixed (`client_buffer=on`): they are transformed
-against unacknowledged local edits first.
+Broken variant: remote operations are applied at their original positions. Fixed variant (`client_buffer=on`): they are
+transformed against unacknowledged local edits first.
 
 After a crash and restart, the user types only the words that are missing from the document.
 

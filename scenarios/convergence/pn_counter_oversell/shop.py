@@ -3,8 +3,8 @@
 Runs as the processes `europe` and `america` in the pn-counter-oversell incident, in which two shops sell the same stock
 during a partition.
 
-Broken: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed: it is a bounded
-counter, and each shop sells only its own quota.
+Broken variant: the stock is a PN-counter, so both shops can sell the same units during a partition. Fixed variant: it
+is a bounded counter, and each shop sells only its own quota.
 
 Process args:
     peer: The other shop.

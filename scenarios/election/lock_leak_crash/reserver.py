@@ -3,8 +3,8 @@
 Runs as the processes `w1` to `w4` in the lock-leak-crash incident, in which a crashed checkout worker leaves its stock
 reservations locked.
 
-Broken: holds have no TTL, so they leak when the worker crashes. Fixed: holds have a TTL, are renewed by a heartbeat,
-and are used only if they still carry the worker's owner token.
+Broken variant: holds have no TTL, so they leak when the worker crashes. Fixed variant: holds have a TTL, are renewed by
+a heartbeat, and are used only if they still carry the worker's owner token.
 
 An owner token identifies one purchase in one process (`w1/4711/3`: name, PID, purchase). Holds are tracked only in
 memory, so a restarted worker is a new owner and knows nothing of its earlier holds.

@@ -3,9 +3,9 @@
 Runs as the process `mailer` in the split-brain-scheduler incident, in which two schedulers lead during a partition and
 send the same email.
 
-This process does not deduplicate, so a repeated request is sent again. Broken: it accepts requests from any scheduler.
-Fixed (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can register its token
-with `fence` and then read `state` without racing the old leader.
+This process does not deduplicate, so a repeated request is sent again. Broken variant: it accepts requests from any
+scheduler. Fixed variant (`fencing=on`): it rejects fencing tokens lower than the highest it has seen. A new leader can
+register its token with `fence` and then read `state` without racing the old leader.
 
 A ledger record is durable before it is acknowledged or appears in `state`.
 

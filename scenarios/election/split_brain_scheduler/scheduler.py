@@ -3,8 +3,8 @@
 Runs as the processes `s1` to `s5` in the split-brain-scheduler incident, in which two schedulers lead during a
 partition and send the same email.
 
-Broken: the lock is in Redis, and a new leader catches up from the job log. Fixed: the lock is a Raft lease, and a new
-leader registers its fencing token with the mailer and asks it what was sent (`fence_on_acquire`).
+Broken variant: the lock is in Redis, and a new leader catches up from the job log. Fixed variant: the lock is a Raft
+lease, and a new leader registers its fencing token with the mailer and asks it what was sent (`fence_on_acquire`).
 
 The leader checks the lock immediately before each job, but it can still be paused between the check and the job. Each
 job is due in a slot, a one-second period counted from a start time that the mailer gives to all schedulers.

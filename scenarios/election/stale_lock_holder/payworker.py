@@ -4,8 +4,8 @@ Runs as the processes `w1` and `w2` in the stale-lock-holder incident, in which 
 after its locks have expired.
 
 For each order it acquires the lock, checks the order's status, runs a fraud check, charges, and releases the lock. No
-check before the charge can protect against a pause that follows it. Broken: the payment service accepts the late
-charge. Fixed: the lock comes from Raft, and the payment service rejects the stale fencing token.
+check before the charge can protect against a pause that follows it. Broken variant: the payment service accepts the
+late charge. Fixed variant: the lock comes from Raft, and the payment service rejects the stale fencing token.
 
 Process args:
     orders: The workload, each with `id` and `cents`.

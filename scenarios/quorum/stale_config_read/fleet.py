@@ -3,9 +3,9 @@
 Runs as the process `fleet` in the stale-config-read incident, in which a partitioned member of an etcd-style store
 serves outdated configuration.
 
-A service first tries the member in its own rack. Broken: it uses a serializable read, which a partitioned member serves
-from stale state. Fixed: it uses a linearizable read. With `read=at_least_told`, a service that was deployed with a
-minimum version rejects older ones.
+A service first tries the member in its own rack. Broken variant: it uses a serializable read, which a partitioned
+member serves from stale state. Fixed variant: it uses a linearizable read. With `read=at_least_told`, a service that
+was deployed with a minimum version rejects older ones.
 
 Process args:
     services: The workload, each with `service`, `member` (the member in its rack) and `told` (its minimum version).

@@ -3,8 +3,8 @@
 Runs as the processes `c1` and `c2` in the bloom-skips-urls incident, in which a web crawler skips new pages because its
 Bloom filter is saturated.
 
-Broken: it skips every URL that the filter reports as seen. Fixed (`exact_fallback`): it verifies high-value URLs
-against the exact set before skipping them.
+Broken variant: this process skips every URL that the filter reports as seen. Fixed variant (`exact_fallback`): it
+verifies high-value URLs against the exact set before skipping them.
 
 Invariants:
 - A URL is claimed in the exact set before it is fetched, so it is never fetched twice.

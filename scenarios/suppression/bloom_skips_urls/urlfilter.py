@@ -3,8 +3,8 @@
 Runs as the process `filter` in the bloom-skips-urls incident, in which a web crawler skips new pages because its Bloom
 filter is saturated.
 
-Broken: the filter is sized for 4,000 URLs and is unmonitored. Fixed: it is sized for 12,000, and an alarm fires when
-the estimated false positive rate exceeds 2%.
+Broken variant: the filter is sized for 4,000 URLs and is unmonitored. Fixed variant: it is sized for 12,000, and an
+alarm fires when the estimated false positive rate exceeds 2%.
 
 A lookup also adds the URL, atomically, so a URL is new to only one crawler. The filter can estimate its false positive
 rate but cannot identify individual false positives.

@@ -3,8 +3,8 @@
 Runs as the process `inventory` in the outbox-double-publish incident, in which an outbox relay crashes and publishes
 order events twice.
 
-Broken: every delivery is applied, including duplicates. Fixed (`consumer_dedup=on`): events that were already processed
-are dropped.
+Broken variant: every delivery is applied, including duplicates. Fixed variant (`consumer_dedup=on`): events that were
+already processed are dropped.
 
 Invariants:
 - With `dedup_store=same_txn`, the decrement and the deduplication record commit in one transaction.

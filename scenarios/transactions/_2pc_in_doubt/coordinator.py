@@ -3,8 +3,8 @@
 Runs as the processes `c1` and `c2` in the 2pc-in-doubt incident, in which a two-phase commit (2PC) coordinator crashes
 and leaves bank accounts locked.
 
-Broken: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down. Fixed:
-decisions are stored in Raft, and a standby takes over when the leader's lease expires.
+Broken variant: a single coordinator keeps its decisions in a local file, so transfers stay in doubt while it is down.
+Fixed variant: decisions are stored in Raft, and a standby takes over when the leader's lease expires.
 
 Invariants:
 - A coordinator accepts transfers only while it leads, but always completes those that it has started.

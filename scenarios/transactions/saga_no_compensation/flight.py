@@ -3,8 +3,8 @@
 Runs as the process `flight` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-Broken (choreography): it subscribes to booking requests and publishes an event for each booked flight. Fixed: the
-orchestrator calls it, and repeated steps are idempotent.
+Broken variant (choreography): this process subscribes to booking requests and publishes an event for each booked
+flight. Fixed variant: the orchestrator calls it, and repeated steps are idempotent.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 Runs as the process `hotel` in the saga-no-compensation incident, in which a travel booking fails at the hotel and the
 flight is never refunded.
 
-Broken (choreography): it subscribes to booked flights and publishes an event for each rejection. Fixed: the
-orchestrator calls it, and repeated steps are idempotent.
+Broken variant (choreography): this process subscribes to booked flights and publishes an event for each rejection.
+Fixed variant: the orchestrator calls it, and repeated steps are idempotent.
 
 Process args: `rooms` (the capacity).
 """

@@ -27,7 +27,7 @@ EDITORS = {"alice": "bob", "bob": "", "carol": ""}  # editor -> the editor that 
 
 
 class ProcessStub(FakeProcess):
-    """A process stub that writes run records. With `fixes_on_conflict`, it enables transformation at the first conflict."""
+    """A process stub that writes run records. `fixes_on_conflict` enables transformation at the first conflict."""
 
     fixes_on_conflict = False
 
