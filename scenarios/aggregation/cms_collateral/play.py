@@ -35,8 +35,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_v=10,
         why=(
-            "with four rows, a visitor is more likely to have one counter free of heavy clients: "
-            "fewer are rejected, but some still are"
+            "with four rows, a visitor more often has a counter that no heavy client shares, "
+            "so fewer visitors are rejected, but some still are"
         ),
     ),
     Metamorphic(
@@ -70,6 +70,6 @@ METAMORPHIC = (
         overrides={"overflow_monitor": "on"},
         expect="FAIL",
         min_v=100,
-        why="the alarm fires before the partners start, but the edge still rejects just as many visitors",
+        why="the alert fires before partner traffic starts, but monitoring does not prevent any rejections",
     ),
 )

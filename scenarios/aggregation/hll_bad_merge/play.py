@@ -32,7 +32,7 @@ METAMORPHIC = (
         name="different seeds, no overlap",
         overrides={"precision": "14"},
         expect="PASS",
-        why="a user seen by only one shard is counted once with any seed, so different seeds do not affect the total",
+        why="each user is seen by only one shard and counted once, so different seeds do not affect the total",
     ),
     Metamorphic(
         name="different seeds, each user on three shards",

@@ -41,7 +41,7 @@ METAMORPHIC = (
         name="a fifth of the limit per gateway",
         overrides={"limiter": "local_fifth"},
         expect="PASS",
-        why="5 × 200 equals the limit, provided that each user's traffic is spread evenly",
+        why="five limits of 200 add up to the intended 1000, provided that each user's traffic is spread evenly",
     ),
     Metamorphic(
         name="a fifth per gateway, with a pinned user",

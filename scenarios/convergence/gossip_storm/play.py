@@ -78,6 +78,6 @@ METAMORPHIC = (
         base="canonical",
         overrides={"fanout": "1", "boost": "off"},
         expect="PASS",
-        why="half the fanout of the broken run is enough when messages carry the missing entries",
+        why="a fanout of 1 is enough when messages carry the entries that the receiver lacks",
     ),
 )

@@ -52,8 +52,8 @@ METAMORPHIC = (
         overrides={"cas": "email"},
         expect="PASS",
         why=(
-            "the quorum read across both regions sees America's phone update; "
-            "a slightly later phone update would still revert the email"
+            "Europe's quorum read includes America's phone update, so nothing is lost; "
+            "a phone update that came slightly later would still revert the email"
         ),
     ),
     Metamorphic(

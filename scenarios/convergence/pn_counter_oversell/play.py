@@ -51,13 +51,13 @@ METAMORPHIC = (
         base="canonical",
         overrides={"split": "15+5"},
         expect="PASS",
-        why="each unit has exactly one owner under any allocation",
+        why="each unit belongs to exactly one shop, however the quotas are divided",
     ),
     Metamorphic(
         name="fewer customers than units",
         overrides={"customers": "8+7"},
         expect="PASS",
-        why="a PN-counter counts correctly; it only lacks a lower bound",
+        why="the stock never runs out, so it does not matter that a PN-counter has no lower bound",
     ),
     Metamorphic(
         name="fewer customers, sales replicated as increments",

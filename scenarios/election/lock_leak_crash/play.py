@@ -63,13 +63,13 @@ METAMORPHIC = (
         overrides={"ttl": "2s", "owner_token": "on"},
         expect="FAIL",
         min_v=1,
-        why="the unit is sold once, to the second shopper, but two shoppers held it at the same time",
+        why="the unit is sold only once, but two shoppers had reserved it at the same time",
     ),
     Metamorphic(
         name="TTL and heartbeat",
         overrides={"ttl": "2s", "heartbeat": "on"},
         expect="PASS",
-        why="running workers renew their holds, and the holds of the crashed worker expire",
+        why="running workers renew their reservations, and the crashed worker's reservations expire",
     ),
     Metamorphic(
         name="exit handler and SIGKILL",
@@ -82,23 +82,20 @@ METAMORPHIC = (
         name="exit handler and SIGTERM",
         overrides={"crash_cleanup": "atexit", "crash": "term"},
         expect="PASS",
-        why="the worker handles the signal and releases its holds",
+        why="the worker handles the signal and releases its reservations",
     ),
     Metamorphic(
         name="SIGTERM without an exit handler",
         overrides={"crash": "term"},
         expect="FAIL",
         min_v=UNITS,
-        why="the worker does not handle the signal, so its holds leak",
+        why="the worker does not handle the signal, so its reservations are never released",
     ),
     Metamorphic(
         name="cleanup by other workers",
         overrides={"crash_cleanup": "reaper"},
         expect="PASS",
-        why=(
-            "other workers release the holds when the owner's lease expires; "
-            "the TTL applies to the process instead of each key"
-        ),
+        why=("each worker has a lease, and other workers release its reservations when that lease expires"),
     ),
     Metamorphic(
         name="separate SETNX and EXPIRE",

@@ -65,8 +65,8 @@ METAMORPHIC = (
         expect="FAIL",
         min_v=1,
         why=(
-            "no leader is elected until the partition heals, which only delays the newsletter; "
-            "the old leader still sends one email twice"
+            "no leader is elected during the partition, so the newsletter is late but sent once; "
+            "the old leader still causes one duplicate email"
         ),
     ),
     Metamorphic(

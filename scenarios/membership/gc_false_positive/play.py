@@ -50,7 +50,7 @@ METAMORPHIC = (
         min_v=2,
         why=(
             "an accrual detector adapts to observed heartbeat intervals, "
-            "but it still convicts a node after a long pause"
+            "but it still suspects a node after a long pause"
         ),
     ),
     Metamorphic(

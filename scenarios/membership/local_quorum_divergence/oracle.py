@@ -102,10 +102,9 @@ def _newest_cells(dumps: list[Line]) -> CellsByKey:
 
 def _divergence_evidence(key: str, cells_by_dc: Mapping[str, CellsByKey], dump_by_node: Mapping[str, Line]) -> Evidence:
     values = {dc: cells.get(key, (0, None))[1] for dc, cells in cells_by_dc.items()}
+    described = (f"{'missing' if value is None else value} in {dc}" for dc, value in values.items())
     where = tuple(dump_by_node[nodes[0]].where for nodes in DATACENTERS.values() if nodes[0] in dump_by_node)
-    return Evidence(
-        "apart", where, f"{key}: {', '.join(f'{value} in {dc}' for dc, value in values.items())}", subjects=(key,)
-    )
+    return Evidence("apart", where, f"{key}: {', '.join(described)}", subjects=(key,))
 
 
 def _alarm_delay_ms(records: Records, healed_ns: int) -> int:

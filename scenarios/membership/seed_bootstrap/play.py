@@ -42,7 +42,7 @@ METAMORPHIC = (
         name="a seed in each rack, started last",
         overrides={"seeds": "each_rack"},
         expect="PASS",
-        why="the seeds in two racks have power, so the wrong startup order costs only one second",
+        why="two of the three seeds have power, so starting the seeds last adds only one second",
     ),
     Metamorphic(
         name="saved peers",
@@ -68,6 +68,6 @@ METAMORPHIC = (
         overrides={"order": "seeds_first"},
         expect="FAIL",
         min_v=24,
-        why="a runbook cannot start a node that has no power",
+        why="the startup order does not matter while the only seed has no power",
     ),
 )

@@ -53,6 +53,6 @@ METAMORPHIC = (
         name="services avoid the partitioned member",
         overrides={"asks": "others"},
         expect="PASS",
-        why="avoiding one member is only a workaround: a different member may fall behind next time",
+        why="no service reads from the partitioned member; this is a workaround, since any member can fall behind",
     ),
 )

@@ -43,7 +43,7 @@ METAMORPHIC = (
         overrides={"fpr_monitor": "on"},
         expect="FAIL",
         min_v=80,
-        why="the alert fires at the 4,649th preloaded page, before any new page arrives, but it does not prevent skips",
+        why="the alert fires before any new page arrives, but monitoring does not prevent pages from being skipped",
     ),
     Metamorphic(
         name="exact lookup for high-value pages only",
@@ -71,6 +71,6 @@ METAMORPHIC = (
         name="correctly sized filter with high-value lookups",
         overrides={"expected_n": "12000", "exact_fallback": "high_value"},
         expect="PASS",
-        why="monitoring is not needed until the crawl outgrows the capacity of 12,000",
+        why="the filter stays within its capacity of 12,000 URLs, so false positives are rare",
     ),
 )

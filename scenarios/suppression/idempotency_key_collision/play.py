@@ -58,7 +58,7 @@ METAMORPHIC = (
         overrides={"fingerprint": "on"},
         expect="FAIL",
         min_v=USERS + USERS_WITH_TWO_RENTS,
-        why="20 silent losses become explicit rejections; the 5 identical requests are still lost silently",
+        why="20 payments are now rejected instead of silently lost, but the 5 with identical requests are still lost",
     ),
     Metamorphic(
         name="per-payment key only",

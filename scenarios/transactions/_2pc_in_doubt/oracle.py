@@ -276,10 +276,18 @@ def _unrequested_changes(lines: list[Line], requests: dict[str, dict[str, object
         change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] += 1
         if request is None or not _matches_request(line, request):
             yield Evidence(
-                "strange", (line.where,), f"{line['txn']}: {line['kind']} without a matching request", subjects=()
+                "strange",
+                (line.where,),
+                f"{line['txn']}: balance change ({line['kind']}) matches no request",
+                subjects=(),
             )
         elif change_counts[line["txn"], line["kind"], str(line.get("step")), line.where.partition(":")[0]] > 1:
-            yield Evidence("strange", (line.where,), f"{line['txn']}: {line['kind']} twice", subjects=())
+            yield Evidence(
+                "strange",
+                (line.where,),
+                f"{line['txn']}: balance change ({line['kind']}) was applied twice",
+                subjects=(),
+            )
 
 
 def _matches_request(line: Line, request: dict[str, object]) -> bool:

@@ -62,7 +62,7 @@ METAMORPHIC = (
         name="acknowledge after handling, idempotent",
         overrides=_DURABLE_COMPENSATION | {"handler_crash": "once", "ack": "after", "idempotent_steps": "on"},
         expect="PASS",
-        why="the message is redelivered, and completed steps are not repeated",
+        why="the message is redelivered, and the steps that already completed have no further effect",
     ),
     Metamorphic(
         name="acknowledge after handling, not idempotent",

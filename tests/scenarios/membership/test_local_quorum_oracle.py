@@ -39,7 +39,7 @@ def test_key_whose_newest_cell_differs_is_diverged(tmp_path: Path) -> None:
     outcome = run(tmp_path, build_dumps({"a": (5, "x"), "b": (5, "x"), "c": (5, "x")}, {"a": (5, "x"), "b": (6, "y")}))
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
     assert "b: x in eu, y in us" in str(outcome.violations)
-    assert "c: x in eu, None in us" in str(outcome.violations)
+    assert "c: x in eu, missing in us" in str(outcome.violations)
 
 
 def test_lagging_replica_within_a_datacenter_is_not_divergence(tmp_path: Path) -> None:
