@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -15,6 +14,7 @@ from scenarios.transactions.saga_no_compensation import journey
 from scenarios.transactions.saga_no_compensation.saga import FINAL_PHASES, Saga
 from scenarios.transactions.saga_no_compensation.saga_log import SagaLog
 from scenarios.transactions.saga_no_compensation.sagad import Orchestrator
+from tests.scenarios.fake_process import FakeProcess
 
 SETTINGS = {"compensation": "on", "retry_until_confirmed": "on"}
 BOOKING = {"id": "b1", "cents": 1}
@@ -59,14 +59,9 @@ class StubServices:
         self._tasks = tasks
         self._comp_starts_at = comp_starts_at
         self._rooms = rooms
-        process: Any = SimpleNamespace(
-            tasks=tasks,
-            socket_of=lambda name: str(folder / f"{name}.sock"),
-            toggle=(SETTINGS | toggles).__getitem__,
-            trace=self._trace,
-            failpoint=self._failpoint,
-            args={"patience_ms": 20_000, "retry_ms": 1},
-        )
+        process: Any = FakeProcess(folder, {"patience_ms": 20_000, "retry_ms": 1}, tasks, SETTINGS | toggles)
+        process.trace = self._trace
+        process.failpoint = self._failpoint
         self.process = cast(Process, process)
 
     async def open(self) -> None:
