@@ -3,9 +3,9 @@
 Part of the lock-leak-crash incident, in which a crashed checkout worker leaves its stock reservations locked.
 
 The caller chooses how safe each operation is:
-- `take` sets the key and its TTL in one command (`SET NX PX`). Taking without a TTL and then calling `extend` leaves a
-  window for a crash.
-- With an owner, `extend` and `drop` compare it atomically. Without one, they act on any worker's hold.
+- `acquire` sets the key and its TTL in one command (`SET NX PX`). Acquiring without a TTL and then calling `extend`
+  leaves a window for a crash.
+- With an owner, `extend` and `release` compare it atomically. Without one, they act on any worker's hold.
 """
 
 from __future__ import annotations

@@ -29,7 +29,7 @@ class Step(msgspec.Struct, frozen=True):
 
 
 class Saga(msgspec.Struct, frozen=True):
-    """A saga's state. `at` counts the steps that are done and not compensated; `args` are passed to every step."""
+    """A saga's state. `completed_steps` excludes steps that were compensated; `args` are passed to every step."""
 
     id: str
     args: dict[str, Any]
