@@ -1,4 +1,7 @@
-"""The runner process (`python -m scenarios`): runs one incident for a UI process. Not for interactive use."""
+"""The runner process (`python -m scenarios`): runs one incident for a UI process. Not for interactive use.
+
+The runner reads one `RunRequest` from standard input and replies on standard output (`scenarios.watch.request`).
+"""
 
 from __future__ import annotations
 

@@ -1,9 +1,10 @@
-"""Discovers and loads incidents: each is a directory with an `incident.toml` and a row in the report (`seed_rows`).
+"""Discovers and loads incidents.
 
-The report is `seed.toml`, the original description of all incidents.
+An incident is a directory with a spec (`incident.toml`), a workload module (`play.py`) and an oracle (`oracle.py`).
+Each incident also has a row in `seed.toml`, the file of original reports (see `scenarios.original_reports`).
 
 Invariants:
-- `play` and `oracle` are imported by directory name; this module names no incident.
+- The workload module and the oracle are found by directory name; this module names no incident.
 - An invalid spec disables only its own incident.
 - Loading one incident reads only its spec, and a process parses each spec text once.
 """
@@ -30,7 +31,7 @@ from scenarios.model import Metamorphic
 from scenarios.records import Judgement, Params, Records
 from scenarios.seed_rows import ReportRow, rows
 
-_HERE = Path(__file__).parent
+_SCENARIOS_DIR = Path(__file__).parent
 FILE = "incident.toml"
 _SPEC_CACHE_SIZE = 256
 
@@ -53,8 +54,8 @@ class Incident(msgspec.Struct, frozen=True):
     """A loaded incident.
 
     Attributes:
-        card: The incident spec.
-        play: The module with the workload and the metamorphic cases.
+        spec: The incident spec.
+        workload_module: The module with the workload and the metamorphic cases.
         oracle: The module that finds violations in the records.
     """
 
@@ -67,8 +68,8 @@ class Entry(msgspec.Struct, frozen=True):
     """One row of the incident list.
 
     Attributes:
-        card: The incident spec; None if the incident is unimplemented or its spec is invalid.
-        wrong: The validation error of an invalid spec.
+        spec: The incident spec; None if the incident is unimplemented or its spec is invalid.
+        error: The validation error of an invalid spec.
     """
 
     row: ReportRow
@@ -84,8 +85,8 @@ class SpecScan(msgspec.Struct, frozen=True):
     """The result of reading specs.
 
     Attributes:
-        cards: The valid specs.
-        wrong: A one-line error for each invalid spec, by directory name.
+        specs: The valid specs.
+        errors: A one-line error for each invalid spec, by directory name.
     """
 
     cards: tuple[IncidentSpec, ...]
@@ -93,20 +94,22 @@ class SpecScan(msgspec.Struct, frozen=True):
 
 
 def entries(scan: SpecScan | None = None) -> list[Entry]:
-    """Return every incident in the report's order, whether implemented or not."""
+    """Return an entry for every row of `seed.toml`, in order, whether or not its incident is implemented."""
     scan = scan or read_all()
     return [_entry(row, scan) for row in rows()]
 
 
 def _entry(row: ReportRow, scan: SpecScan) -> Entry:
     return Entry(
-        row, next((spec for spec in scan.cards if spec.slug == row.slug), None), scan.wrong.get(_folder(row.slug), "")
+        row,
+        next((spec for spec in scan.cards if spec.slug == row.slug), None),
+        scan.wrong.get(_directory_name(row.slug), ""),
     )
 
 
 def errors_of_unlisted(scan: SpecScan) -> list[str]:
-    """Return the errors of invalid specs whose directory matches no row of the report."""
-    reported = {_folder(row.slug) for row in rows()}
+    """Return the errors of invalid specs whose directory matches no row of `seed.toml`."""
+    reported = {_directory_name(row.slug) for row in rows()}
     return [error for folder, error in scan.wrong.items() if folder not in reported]
 
 
@@ -117,7 +120,9 @@ def entry(slug: str) -> Entry:
         raise UsageError(
             f"unknown incident {slug!r}{did_you_mean(slug, rows_by_slug)} (faultline incidents lists them)"
         )
-    return _entry(rows_by_slug[slug], _read_files(file for file in _files() if file.parent.name == _folder(slug)))
+    return _entry(
+        rows_by_slug[slug], _read_files(file for file in _spec_files() if file.parent.name == _directory_name(slug))
+    )
 
 
 def load_specs() -> list[IncidentSpec]:
@@ -130,7 +135,7 @@ def load_specs() -> list[IncidentSpec]:
 
 def read_all() -> SpecScan:
     """Read all specs, ordered by incident number, and collect the errors of invalid ones instead of raising."""
-    return _read_files(_files())
+    return _read_files(_spec_files())
 
 
 def _read_files(files: Iterable[Path]) -> SpecScan:
@@ -138,21 +143,21 @@ def _read_files(files: Iterable[Path]) -> SpecScan:
     errors: dict[str, str] = {}
     for file in files:
         try:
-            specs.append(_read(file))
+            specs.append(_read_spec(file))
         except UsageError as error:
             first, *more = str(error).splitlines()
             errors[file.parent.name] = first + (f" (and {len(more)} more)" if more else "")
     return SpecScan(tuple(sorted(specs, key=lambda spec: spec.scenario.n)), errors)
 
 
-def _read(file: Path) -> IncidentSpec:
+def _read_spec(file: Path) -> IncidentSpec:
     data = read_input(str(file), SPEC_BYTES_MAX)
     try:
         text = decode_text(data)
     except TextDecodeError as error:
         raise UsageError(f"{_display_path(file)}:{error.line}: {error.reason}") from None
     spec = _parse_cached(text, _display_path(file))
-    if _folder(spec.slug) != file.parent.name:
+    if _directory_name(spec.slug) != file.parent.name:
         raise UsageError(
             f"{_display_path(file)}: scenario.slug: {spec.slug!r} does not match the directory name {file.parent.name}"
         )
@@ -171,17 +176,17 @@ def load(slug: str) -> Incident:
         raise UsageError(listed.wrong)
     if (spec := listed.card) is None:
         raise UsageError(f"{slug} is not implemented yet (faultline show {slug} prints its report)")
-    module = _module(slug)
-    play = cast(Play, _import_part(f"{module}.play", ("METAMORPHIC", "workload")))
-    oracle = cast(Oracle, _import_part(f"{module}.oracle", ("judge",)))
+    module = _package_name(slug)
+    play = cast(Play, _import_incident_module(f"{module}.play", ("METAMORPHIC", "workload")))
+    oracle = cast(Oracle, _import_incident_module(f"{module}.oracle", ("judge",)))
     for case in play.METAMORPHIC:
         resolve_settings(spec, case.base, (f"{name}={value}" for name, value in case.overrides.items()))
     return Incident(spec, play, oracle)
 
 
-def _import_part(name: str, required: tuple[str, ...]) -> ModuleType:
+def _import_incident_module(name: str, required: tuple[str, ...]) -> ModuleType:
     """Import a module of an incident. Raise `UsageError` if the import fails or a required name is missing."""
-    file = _HERE.parent.joinpath(*name.split(".")).with_suffix(".py")
+    file = _SCENARIOS_DIR.parent.joinpath(*name.split(".")).with_suffix(".py")
     try:
         module = importlib.import_module(name)
     except EnvironmentFailed:
@@ -212,23 +217,23 @@ def _import_error(file: Path, error: BaseException) -> str:
 
 def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
-    return _HERE.joinpath(*_module(slug).split(".")[1:], name)
+    return _SCENARIOS_DIR.joinpath(*_package_name(slug).split(".")[1:], name)
 
 
-def _files() -> Iterator[Path]:
-    return (file for file in sorted(_HERE.glob(f"*/*/{FILE}")) if file.is_file())
+def _spec_files() -> Iterator[Path]:
+    return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{FILE}")) if file.is_file())
 
 
-def _folder(slug: str) -> str:
+def _directory_name(slug: str) -> str:
     """Convert a slug to its directory name, which must be an identifier: `2pc-in-doubt` to `_2pc_in_doubt`."""
     name = slug.replace("-", "_")
     return f"_{name}" if name[0].isdigit() else name
 
 
-def _module(slug: str) -> str:
-    folder = next(file.parent for file in _files() if file.parent.name == _folder(slug))
+def _package_name(slug: str) -> str:
+    folder = next(file.parent for file in _spec_files() if file.parent.name == _directory_name(slug))
     return f"scenarios.{folder.parent.name}.{folder.name}"
 
 
 def _display_path(file: Path) -> str:
-    return file.relative_to(_HERE.parent).as_posix()
+    return file.relative_to(_SCENARIOS_DIR.parent).as_posix()

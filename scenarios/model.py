@@ -1,4 +1,8 @@
-"""Metamorphic cases: setting changes whose verdict follows from an incident's failure mechanism."""
+"""Metamorphic test cases, which `faultline meta` runs.
+
+A case changes some of an incident's settings and predicts the verdict from the failure mechanism. For example, a longer
+lock TTL must still fail, because a pause can exceed any TTL.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +15,11 @@ from scenarios.card.parts import Part
 class Metamorphic(Part, frozen=True, kw_only=True):
     """One case in an incident's `play.py`.
 
-    A run of the variant `base` with `overrides` must have the verdict `expect` and at least `min_v` violations. `why`
-    explains the expectation to the user.
+    Attributes:
+        overrides: The settings to change, relative to the variant `base`.
+        expect: The expected verdict.
+        why: The reason for the expectation, which is shown to the user.
+        min_violations: The run must have at least this many violations.
     """
 
     name: str

@@ -1,5 +1,7 @@
 """The control messages between the runner and an incident's processes, sent as frames over the run's Unix socket.
 
+The runner is the process that orchestrates a run (`scenarios.run`). The other end is `scenarios.kit.process`.
+
 Invariant: a process that loses its connection to the runner writes no more records and exits.
 """
 
@@ -14,12 +16,19 @@ from scenarios.card.links import LinkRule
 
 
 class Start(msgspec.Struct, frozen=True):
-    """A process's startup configuration. Paths are absolute; `seed` is per process, derived from the run's seed."""
+    """A process's startup configuration.
+
+    Attributes:
+        seed: The process's own seed, derived from the run's seed.
+        control_socket: The absolute path of the runner's socket.
+        records_dir: The absolute path of the run directory.
+        work_dir: The absolute path of the temporary directory for databases and sockets.
+    """
 
     name: str
     app: str  # "kit.payd": the module under `scenarios`, whose `main(process)` runs
     args: dict[str, Any]
-    toggles: dict[str, str]  # the settings at startup; `Set` delivers later changes
+    toggles: dict[str, str]  # the settings at startup; `ChangeSetting` delivers later changes
     seed: int
     control: str
     records: str
@@ -39,9 +48,10 @@ class Arm(msgspec.Struct, frozen=True, array_like=True, tag="arm"):
 
     Attributes:
         hold: Earlier hits (all, or this many) wait for the nth, so that all are in the window at once.
-        step: The index of the fault, which `Acting` echoes.
-        ms: The duration of an action that takes time.
-        field: If set, act only on hits whose value of this field is a key of `left`, that many times each.
+        step: The index of the fault, which `FailpointFired` echoes.
+        ms: The duration of a `delay` action.
+        field: If set, the action applies only to hits whose value of this field is a key of `hits_left`.
+        hits_left: For each value of `field`, the number of hits that the action still applies to.
     """
 
     failpoint: str
@@ -85,15 +95,21 @@ class Finish(msgspec.Struct, frozen=True, array_like=True, tag="finish"):
 
 
 class Hello(msgspec.Struct, frozen=True, array_like=True, tag="hello"):
+    """The first message of a process, which identifies its connection."""
+
     name: str
 
 
 class Armed(msgspec.Struct, frozen=True, array_like=True, tag="armed"):
+    """Acknowledges an `Arm` message."""
+
     name: str
     failpoint: str
 
 
 class Ready(msgspec.Struct, frozen=True, array_like=True, tag="ready"):
+    """Reports that the process has finished starting."""
+
     name: str
 
 
@@ -105,7 +121,7 @@ class Traced(msgspec.Struct, frozen=True, array_like=True, tag="traced"):
 
 
 class Acting(msgspec.Struct, frozen=True, array_like=True, tag="acting"):
-    """Reports that an armed failpoint is performing its action. `value` is that of `Arm.field`."""
+    """Reports that an armed failpoint is performing its action. `value` is the hit's value of `Arm.field`."""
 
     name: str
     step: int

@@ -1,6 +1,8 @@
-"""Reads `seed.toml`, the original report that all incidents come from, including any that are not implemented.
+"""Reads `seed.toml`, which holds the original report of every incident, including any that are not implemented.
 
-The text is quoted verbatim. Each incident spec repeats its row in `[seed]`, and a test compares the two.
+An original report is the short description of a failure on which an incident is based. "Seed" in the file and table
+names refers to this text, not to a random seed. Each incident spec repeats its report verbatim in `[seed]`, and a test
+compares the two.
 """
 
 from __future__ import annotations
@@ -18,7 +20,13 @@ FILE = Path(__file__).with_name("seed.toml")
 
 
 class ReportRow(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One row. `family` is the report's table and `seed.issue` the title; we assign `n`, `slug` and `mechanism`."""
+    """One `[[incident]]` table of `seed.toml`.
+
+    Attributes:
+        n: The incident number.
+        family: The group under which the original reports list the incident.
+        report: The original report (TOML key "report"). Its `issue` is the title.
+    """
 
     n: int
     slug: str
@@ -33,7 +41,7 @@ class _File(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 @cache
 def rows() -> tuple[ReportRow, ...]:
-    """Return all rows in the report's order, which is by `n`. Raise `UsageError` if the file is invalid."""
+    """Return all rows, ordered by incident number. Raise `UsageError` if the file is invalid."""
     try:
         return msgspec.convert(tomllib.loads(FILE.read_text(encoding="utf-8")), _File).incident
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:

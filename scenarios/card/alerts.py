@@ -9,17 +9,20 @@
     say = "duplicate charges: {value}"
     formerly = ["PaidTwice"]            # optional: former names, under which older checkpoints stored the baseline
 
-S, T and U are sources as in `[view]`, and F and G are fields. S may have conditions: `ledger:refused where left > 0`.
+In the expressions below, S, T and U are record sources, written `FOLDER[/PROCESS]:KIND` as in `[view]`. F and G are
+record fields. S may have conditions: `ledger:refused where left > 0`.
 
     count S                             the number of records
     sum F S                             the sum of a field
     newest F S                          the latest value of a field
     most S by F                         the size of the largest group of records with the same F
-    surplus S by F                      the records beyond one per F (`by F,G`: per pair)
-    distinct F S by G                   the number of G for which processes disagree on the latest F
-    lacking S by F in T after 2s        the F that have been in S this long and are not in T (`in T,U`: in neither)
-    oldest S by F until T,U             the seconds that the oldest F has waited for a T or U
-    stale F S by G than T               the records whose F is below that of a T with the same G at request time
+    surplus S by F                      the number of duplicates: records that repeat an F (`by F,G`: a pair)
+    distinct F S by G                   the number of G values for which processes disagree on the latest F
+    lacking S by F in T after 2s        the number of F values that have been in S this long but are not in T
+                                        (`in T,U`: in neither)
+    oldest S by F until T,U             the longest time, in seconds, that an F in S has waited for a T or U record
+    stale F S by G than T               the number of stale reads: S records whose F is lower than that of a T record
+                                        that has the same G and existed when the request was sent
     silence S                           the seconds since the last record
     share S of T                        the count of S as a percentage of the count of T
     A - B                               the difference of two expressions
@@ -40,37 +43,42 @@ from scenarios.card.parts import Part
 from scenarios.card.view import TEST, Source, read_source, source_errors
 
 NAME = re.compile(r"[A-Z][A-Za-z]{3,29}\Z")
-_FIELDS = re.compile(r"\{([^{}]*)\}")
+_PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
 _CONDITION = re.compile(r"([a-z_]+) ?(>=|<=|==|!=|>|<|=) ?(\S+)\Z")
-_S = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
-_F = r"(?P<field>[a-z_]+)"
+_SOURCE = r"(?P<of>\S+:\S+(?: where [^|]+?)?)"
+_FIELD = r"(?P<field>[a-z_]+)"
 _BY = r"(?P<by>[a-z_,]+)"
-_T = r"(?P<other>\S+:\S+)"
+_OTHER_SOURCES = r"(?P<other>\S+:\S+)"
 # Function name -> the syntax of its arguments.
-_MEASURE_PATTERNS = {
+_FUNCTION_PATTERNS = {
     verb: re.compile(f"{verb} {rest}\\Z")
     for verb, rest in {
-        "count": _S,
-        "sum": f"{_F} {_S}",
-        "newest": f"{_F} {_S}",
-        "most": f"{_S} by {_BY}",
-        "surplus": f"{_S} by {_BY}",
-        "distinct": f"{_F} {_S} by {_BY}",
-        "lacking": f"{_S} by {_BY} in {_T}(?: after (?P<after>[0-9.]+)s)?",
-        "oldest": f"{_S} by {_BY} until {_T}",
-        "stale": f"{_F} {_S}(?: by {_BY})? than {_T}",
-        "silence": _S,
-        "share": f"{_S} of {_T}",
+        "count": _SOURCE,
+        "sum": f"{_FIELD} {_SOURCE}",
+        "newest": f"{_FIELD} {_SOURCE}",
+        "most": f"{_SOURCE} by {_BY}",
+        "surplus": f"{_SOURCE} by {_BY}",
+        "distinct": f"{_FIELD} {_SOURCE} by {_BY}",
+        "lacking": f"{_SOURCE} by {_BY} in {_OTHER_SOURCES}(?: after (?P<after>[0-9.]+)s)?",
+        "oldest": f"{_SOURCE} by {_BY} until {_OTHER_SOURCES}",
+        "stale": f"{_FIELD} {_SOURCE}(?: by {_BY})? than {_OTHER_SOURCES}",
+        "silence": _SOURCE,
+        "share": f"{_SOURCE} of {_OTHER_SOURCES}",
     }.items()
 }
 _MINUS = re.compile(r" (?:-|−) ")
 
 
-class Alert(Part, frozen=True, kw_only=True, rename={"measure": "is"}):
-    """One alert rule. The module docstring describes its keys; `measure` is written `is` in the spec."""
+class Alert(Part, frozen=True, kw_only=True):
+    """One alert rule. The module docstring describes its keys.
+
+    Attributes:
+        expression: The metric expression (TOML key "is").
+        message: The text to show when the alert fires (TOML key "say").
+    """
 
     name: str
-    measure: str
+    measure: str = msgspec.field(name="is")
     when: str
     lasting_s: float = 0.0
     against: str = ""
@@ -78,7 +86,7 @@ class Alert(Part, frozen=True, kw_only=True, rename={"measure": "is"}):
     formerly: tuple[str, ...] = ()
 
     def baseline(self, stored: Mapping[str, float]) -> float | None:
-        """Look up the alert's baseline. Baselines are stored by `measure`; earlier releases stored them by name."""
+        """Look up the alert's baseline. Baselines are stored by expression; earlier releases stored them by name."""
         return next((stored[key] for key in (self.measure, *self.formerly, self.name) if key in stored), None)
 
 
@@ -97,7 +105,7 @@ class ConditionedSource(msgspec.Struct, frozen=True):
 
 
 class Term(msgspec.Struct, frozen=True):
-    """One parsed function call of a metric expression. `verb` is the function, `of` is S and `others` are T and U."""
+    """One parsed function call of a metric expression, such as `count S`. `of` is S, and `others` are T and U."""
 
     verb: str
     of: ConditionedSource
@@ -113,7 +121,7 @@ def parse_terms(measure: str) -> tuple[Term, ...]:
 
 
 def _parse_term(text: str) -> Term:
-    match = _MEASURE_PATTERNS[text.partition(" ")[0]].match(text)
+    match = _FUNCTION_PATTERNS[text.partition(" ")[0]].match(text)
     assert match is not None, text
     groups = match.groupdict()
     by = groups.get("by") or ""
@@ -152,21 +160,22 @@ def alert_errors(key: str, alert: Alert, processes: tuple[str, ...]) -> Iterator
         yield f"{key}.against: expected 'quiet' or no value, not {alert.against!r}"
     if alert.lasting_s < 0:
         yield f"{key}.lasting_s: expected 0 or more, not {alert.lasting_s:g}"
-    for name in _FIELDS.findall(alert.say):
+    for name in _PLACEHOLDER.findall(alert.say):
         if name != "value":
             yield f"{key}.say: unknown placeholder {{{name}}}; only {{value}} is supported"
 
 
 def measure_errors(key: str, measure: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield the validation errors of a metric expression, each starting with `key`."""
     for text in _MINUS.split(measure):
         yield from _term_errors(key, text, processes)
 
 
 def _term_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
     verb = text.partition(" ")[0]
-    match = _MEASURE_PATTERNS[verb].match(text) if verb in _MEASURE_PATTERNS else None
+    match = _FUNCTION_PATTERNS[verb].match(text) if verb in _FUNCTION_PATTERNS else None
     if match is None:
-        yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_MEASURE_PATTERNS)})"
+        yield f"{key}: invalid metric expression {text!r} (functions: {', '.join(_FUNCTION_PATTERNS)})"
         return
     source, _, conditions = match["of"].partition(" where ")
     for source_text in (source, *(match.groupdict().get("other") or "").split(",")):

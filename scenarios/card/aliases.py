@@ -1,6 +1,6 @@
-"""Standard names for the keys and values of an incident spec.
+"""Lets an incident spec use standard terms (`fixed`, `partition`) in place of the released ones (`canonical`, `cut`).
 
-The released names keep working. They are the names of the struct fields, and the values that records and JSON store.
+Records and JSON store the released names, so the parser converts each alias to its released name before validation.
 """
 
 from __future__ import annotations
@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Final
 
-_TOGGLE_ALIASES: Final = {"fixed": "canonical", "fixes": "cures"}
+_SETTING_ALIASES: Final = {"fixed": "canonical", "fixes": "cures"}
 _SERVED_ALIASES: Final = {"fixed": "cured"}
-_VERB_ALIASES: Final = {"partition": "cut", "latency": "slow"}
-_STANDARD_VALUES: Final = {stored: alias for alias, stored in (_VERB_ALIASES | {"fixed": "cured"}).items()}
+_FAULT_TYPE_ALIASES: Final = {"partition": "cut", "latency": "slow"}
+_STANDARD_VALUES: Final = {stored: alias for alias, stored in (_FAULT_TYPE_ALIASES | {"fixed": "cured"}).items()}
 
 
 def apply_aliases(document: dict[str, Any]) -> dict[str, str]:
@@ -46,14 +46,14 @@ def _replace_value_aliases(document: dict[str, Any]) -> None:
     drill = document.get("drill")
     if isinstance(drill, dict) and drill.get("before") == "fixed":
         drill["before"] = "cured"
-    for alias, verb in _VERB_ALIASES.items():
+    for alias, fault_type in _FAULT_TYPE_ALIASES.items():
         for fault in _tables(document, "fault"):
             if fault.get("do") == alias:
-                fault["do"] = verb
+                fault["do"] = fault_type
         for caption in _tables(document.get("demo"), "say"):
             for phase in ("fault", "after"):
                 if caption.get("on") == f"{phase}:{alias}":
-                    caption["on"] = f"{phase}:{verb}"
+                    caption["on"] = f"{phase}:{fault_type}"
 
 
 def _tables(parent: object, key: str) -> list[dict[str, Any]]:
@@ -66,7 +66,7 @@ def _tables_with_aliases(document: dict[str, Any]) -> Iterator[tuple[str, dict[s
     settings = document.get("toggle")
     for index, setting in enumerate(settings if isinstance(settings, list) else ()):
         if isinstance(setting, dict):
-            yield f"toggle[{index}]", setting, _TOGGLE_ALIASES
+            yield f"toggle[{index}]", setting, _SETTING_ALIASES
     drill = document.get("drill")
     if isinstance(drill, dict) and isinstance(drill.get("served"), dict):
         yield "drill.served", drill["served"], _SERVED_ALIASES

@@ -1,7 +1,8 @@
 """The `[backend.NAME]` tables of an incident spec: the servers that a run needs besides its application processes.
 
-Servers are named like other processes: `redis` for a single one, or `redlock1` to `redlock5`. Members of a built-in
-cluster are always numbered (`kv1`).
+A backend is a group of servers of one kind. The kinds `etcd` and `ringstore` run as built-in clusters, which faultline
+implements itself. Servers are named like other processes: `redis` for a single one, or `redlock1` to `redlock5`.
+Members of a built-in cluster are always numbered (`kv1`).
 """
 
 from __future__ import annotations
@@ -11,22 +12,23 @@ from typing import Any, Literal
 
 import msgspec
 
-from cluster.backends.etcd.policy import build_policy as raft_policy_of
-from cluster.backends.ringstore.policy import build_policy as store_policy_of
+from cluster.backends.etcd.policy import build_policy as build_raft_policy
+from cluster.backends.ringstore.policy import build_policy as build_store_policy
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
 from scenarios.card.parts import NAME, unknown_setting_error
 
 COUNT_MAX = 9
 # The kinds that have a built-in cluster implementation, each with the parser of its `policy` and `timers_ms`.
-GROUPS = {"etcd": raft_policy_of, "ringstore": store_policy_of}
+GROUPS = {"etcd": build_raft_policy, "ringstore": build_store_policy}
 
 
 class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One backend and its servers.
 
     Attributes:
-        when: A "SETTING=VALUE" without which the backend is not started.
+        use: A description of what the incident uses the backend for.
+        when: A condition, "SETTING=VALUE". The backend is started only if it holds.
         policy: Options of a built-in cluster: the Raft policy fields for `etcd`, or those in
             `cluster/backends/ringstore/policy.py`. A value may be `$setting`; live settings reach a running cluster.
         timers_ms: Timers of a built-in cluster, multiplied by the time scale; a value may be `$setting`. `etcd` has
@@ -34,11 +36,11 @@ class Backend(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             processes request; an external etcd may not grant one so short).
         replicate: For `redis`, replicate the first server to the others asynchronously. A `[[link]]` from a replica to
             the backend puts a proxy between them.
-        restarts_ms: The delays before successive restarts of a server that exits by itself, as a ringstore node does
-            when it finds no seed. Without them, such an exit ends the run.
+        restart_delays_ms: The delays before successive restarts of a server that exits by itself, as a ringstore
+            node does when it finds no seed node. Without them, such an exit ends the run.
         registry: For `ringstore`, an earlier `etcd` backend in which the nodes look up their seed node.
-        own_only: "SETTING=VALUE" entries that only the built-in cluster supports. With an external etcd, a run that
-            uses one is rejected.
+        builtin_only: "SETTING=VALUE" entries that only the built-in cluster supports (TOML key "own_only"). With an
+            external etcd, a run that uses one is rejected.
     """
 
     use: str
@@ -94,9 +96,9 @@ def server_count_errors(backends: Mapping[str, Backend]) -> Iterator[str]:
 
 
 def backend_errors(
-    backends: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]], taken: set[str]
+    backends: Mapping[str, Backend], allowed_values: Mapping[str, tuple[str, ...]], used_names: set[str]
 ) -> Iterator[str]:
-    """Yield the validation errors of the backends, and add their server names to the used names `taken`."""
+    """Yield the validation errors of the backends, and add their server names to `used_names`."""
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
     earlier: dict[str, Backend] = {}
     for name, backend in backends.items():
@@ -106,9 +108,9 @@ def backend_errors(
                 "expected a lowercase letter and up to 11 more letters or digits"
             )
         for server in server_names(name, backend):
-            if server in taken:
+            if server in used_names:
                 yield f"backend.{name}: the name {server!r} is already used by another process"
-            taken.add(server)
+            used_names.add(server)
         for field, named in (("when", (backend.when,) if backend.when else ()), ("own_only", backend.own_only)):
             for setting in named:
                 if setting not in settings:
@@ -139,7 +141,7 @@ def _option_errors(key: str, backend: Backend, allowed_values: Mapping[str, tupl
             yield f"{key}.{part}.{field}: unknown setting {values[field]!r}{suggestion}"
         if unknown or backend.kind not in GROUPS:
             return
-    for settings in _every_value(allowed_values):
+    for settings in _covering_combinations(allowed_values):
         try:
             GROUPS[backend.kind](options(backend, settings), 1.0)
         except UsageError as error:
@@ -154,14 +156,14 @@ def _registry_errors(
     if backend.registry and (backend.kind != "ringstore" or backend.registry not in etcds):
         yield f"{key}.registry: requires kind 'ringstore', and must name an 'etcd' backend defined earlier in the spec"
         return
-    for settings in _every_value(allowed_values):
+    for settings in _covering_combinations(allowed_values):
         uses_registry = options(backend, settings)["policy"].get("seeds") == "registry"
         if uses_registry and backend.registry not in needed_backends(etcds, settings):
             yield f"{key}.registry: must name a backend that is enabled whenever policy.seeds is 'registry'"
             return
 
 
-def _every_value(allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
+def _covering_combinations(allowed_values: Mapping[str, tuple[str, ...]]) -> Iterator[dict[str, str]]:
     """Yield combinations of settings that together use each value of each setting at least once."""
     for i in range(max(map(len, allowed_values.values()), default=0)):
         yield {name: values[i % len(values)] for name, values in allowed_values.items()}

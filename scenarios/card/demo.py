@@ -17,9 +17,9 @@
     on = "fault:pause"
     says = "w1 is paused, but its locks keep expiring."
 
-`on` is one of: `begin`; `window` (the window opened); `fault:VERB` and `after:VERB` (the fault started or ended); a
+`on` is one of: `begin`; `window` (the window opened); `fault:TYPE` and `after:TYPE` (the fault started or ended); a
 source as in `[view]` (its first record); `counter > 1` (a test of the large number); `verdict:FAIL`; `verdict:PASS`.
-`says` may contain {number}, and {bad} for the number of violations.
+The text of a caption may contain {number} for the large number, and {bad} for the number of violations.
 
 Invariants:
 - Of the captions that have been triggered, the last in the file is shown. List them in chronological order.
@@ -40,7 +40,7 @@ from scenarios.card.view import TEST, View, source_errors
 
 ANSWERS_MAX = 5
 SCALE_MAX = 16
-FIELDS = ("number", "bad")
+PLACEHOLDERS = ("number", "bad")
 TRIGGERS = (
     "begin",
     "window",
@@ -49,13 +49,13 @@ TRIGGERS = (
     "verdict:PASS",
     *(f"{when}:{verb}" for verb in get_args(Verb) for when in ("fault", "after")),
 )
-_FIELD = re.compile(r"\{([^{}]*)\}")
-_RECORDS = re.compile(r"(ledger|history|trace)[/:]")
-_COUNTER = "counter "
+_PLACEHOLDER = re.compile(r"\{([^{}]*)\}")
+_RECORD_SOURCE = re.compile(r"(ledger|history|trace)[/:]")
+_COUNTER_PREFIX = "counter "
 
 
 class LargeNumber(Part, frozen=True, kw_only=True):
-    """The `[demo.counter]` table."""
+    """The `[demo.counter]` table: the number that the demo shows in large digits. See the module docstring."""
 
     title: str
     column: str = ""
@@ -72,6 +72,8 @@ class Caption(Part, frozen=True, kw_only=True):
 
 
 class Demo(Part, frozen=True, kw_only=True):
+    """The `[demo]` table. The module docstring describes its keys."""
+
     headline: str
     question: str
     right: str
@@ -89,19 +91,20 @@ def demo_errors(demo: Demo, view: View, processes: tuple[str, ...]) -> Iterator[
     if not 1 <= demo.scale <= SCALE_MAX:
         yield f"demo.scale: expected 1 to {SCALE_MAX}, not {demo.scale:g}"
     for i, caption in enumerate(demo.say):
-        if _RECORDS.match(caption.on):
+        if _RECORD_SOURCE.match(caption.on):
             yield from source_errors(f"demo.say[{i}].on", caption.on, processes)
         elif not (caption.on in TRIGGERS or TEST.match(counter_comparison(caption.on))):
             suggestion = did_you_mean(caption.on, [*map(standard_value, TRIGGERS)])
             yield f"demo.say[{i}].on: unknown trigger {caption.on!r}{suggestion}"
-        for name in _FIELD.findall(caption.says):
-            if name not in FIELDS:
-                yield f"demo.say[{i}].says: expected {' or '.join(f'{{{field}}}' for field in FIELDS)}, not {{{name}}}"
+        for name in _PLACEHOLDER.findall(caption.says):
+            if name not in PLACEHOLDERS:
+                expected = " or ".join(f"{{{placeholder}}}" for placeholder in PLACEHOLDERS)
+                yield f"demo.say[{i}].says: expected {expected}, not {{{name}}}"
 
 
 def counter_comparison(trigger: str) -> str:
     """Return the comparison of a counter trigger (`> 1` for `counter > 1`), or "" for any other trigger."""
-    return trigger.removeprefix(_COUNTER) if trigger.startswith(_COUNTER) else ""
+    return trigger.removeprefix(_COUNTER_PREFIX) if trigger.startswith(_COUNTER_PREFIX) else ""
 
 
 def _number_errors(number: LargeNumber, view: View) -> Iterator[str]:

@@ -50,7 +50,7 @@ def split_reason(entry: str) -> tuple[str, str]:
 
 
 def from_right_and_wrong(right: str, wrong: Sequence[str]) -> tuple[Diagnosis, ...]:
-    """Convert the `right` and `wrong` keys of `[drill]`."""
+    """Build the diagnoses from the `right` and `wrong` keys of `[drill]`."""
     others = (Diagnosis(id=text, text=text, why_not=reason) for text, reason in map(split_reason, wrong))
     return (Diagnosis(id=right, text=right, right=True), *others)
 
@@ -65,15 +65,15 @@ def diagnosis_errors(diagnoses: Sequence[Diagnosis], right: str, wrong: Sequence
         yield f"drill.{'right' if right else 'wrong'}: cannot be combined with [[drill.diagnosis]]; remove one of them"
     if (count := sum(diagnosis.right for diagnosis in diagnoses)) != 1:
         yield f"drill.diagnosis[0].right: expected exactly one diagnosis with `right = true`, found {count}"
-    taken = {FALSE_ALARM_ID}
+    used_ids = {FALSE_ALARM_ID}
     for i, diagnosis in enumerate(diagnoses):
         if not _ID.match(diagnosis.id):
             yield (
                 f"drill.diagnosis[{i}].id: expected 2 to 40 characters of a-z, 0-9 and _, starting with a letter, "
                 f"not {diagnosis.id!r}"
             )
-        elif diagnosis.id in taken:
+        elif diagnosis.id in used_ids:
             yield f"drill.diagnosis[{i}].id: {diagnosis.id!r} is already in use; choose another id"
-        taken.add(diagnosis.id)
+        used_ids.add(diagnosis.id)
         if not diagnosis.text.strip():
             yield f"drill.diagnosis[{i}].text: must not be empty"

@@ -3,7 +3,7 @@
 Invariants:
 - A fault has exactly one trigger: a failpoint (the process injects the fault itself at that line), a trace event, or
   a time.
-- A field that the fault's verb does not use is rejected rather than ignored.
+- A field that the fault's type (`do`) does not use is rejected rather than ignored.
 - A fault may depend on a setting only if both variants give it the same value, so that both run the same faults.
 """
 
@@ -37,10 +37,10 @@ Verb = Literal[
 ]
 LINK_VERBS: tuple[Verb, ...] = ("cut", "slow", "loss", "reset", "drop_response", "hold_response")
 RESPONSE_VERBS: tuple[Verb, ...] = ("drop_response", "hold_response")
-_SIGNALLED: tuple[Verb, ...] = ("pause", "kill", "term")
+_SIGNAL_FAULTS: tuple[Verb, ...] = ("pause", "kill", "term")
 FAILPOINT_VERBS: tuple[Verb, ...] = ("pause", "kill", "term", "delay")
-# Verb -> (required fields, optional fields).
-_FIELDS: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
+# Fault type -> (required fields, optional fields).
+_FIELDS_BY_TYPE: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "pause": (("ms",), ("hold", "where", "hits", "in_turn")),
     "kill": ((), ("ms", "hold", "where", "hits", "in_turn")),
     "term": ((), ("ms", "hold", "where", "hits", "in_turn")),
@@ -54,8 +54,8 @@ _FIELDS: dict[Verb, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "drop_response": (("where",), ("method", "hits")),
     "hold_response": (("where", "ms"), ("method", "hits")),
 }
-_OPTIONAL = ("ms", "hold", "where", "method", "hits", "in_turn", "delay_ms", "jitter_ms", "percent", "skew_ms")
-_EXPECTED = {
+_TYPE_FIELDS = ("ms", "hold", "where", "method", "hits", "in_turn", "delay_ms", "jitter_ms", "percent", "skew_ms")
+_EXPECTED_VALUES = {
     "ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "delay_ms": "a number, a setting whose name ends in _ms, or 'SETTING * NUMBER'",
     "percent": "more than 0 and at most 100",
@@ -68,6 +68,7 @@ class Fault(Part, frozen=True, kw_only=True):
     """One `[[fault]]` table.
 
     Attributes:
+        do: The fault type.
         target: A process, a server, or a cluster role (`kv.leader`) that is resolved when the fault starts. For link
             faults, "A B | C D" (between the groups, both directions) or "A > B" (one direction).
         on: The trigger, "failpoint:NAME@PROCESS" or "trace:EVENT@PROCESS".
@@ -76,12 +77,14 @@ class Fault(Part, frozen=True, kw_only=True):
         ms: The time until the fault is undone (resumed, restarted or healed); for `delay` and `hold_response`, the
             length of the delay. Without it, a killed process stays down and a partition stays in place.
         nth: Which occurrence of the trigger starts the fault, counted across restarts.
-        hold: Tasks that reach the failpoint before the nth wait there for it: all (true), or this many.
-        where: One field and the values that a request or failpoint hit must have in it.
+        hold: Makes tasks that reach the failpoint before the nth hit wait there, so that the fault affects them too.
+            True holds all of them; a number holds only that many, the last ones before the nth hit.
+        where: Restricts the fault to requests or failpoint hits in which one field has one of the given values.
         hits: How many times the fault applies for each value of `where`.
         in_turn: `target` is a `[[proc]]` with a `count`; each further trigger event hits its next process.
         skew_ms: How far the process's wall clock runs ahead. Timers are unaffected.
-        when: A "SETTING=VALUE" without which the fault is skipped.
+        when: A condition, "SETTING=VALUE". The fault is injected only if it holds.
+        why: The real-world event that the fault represents, for display.
     """
 
     do: Verb
@@ -113,8 +116,9 @@ class SpecNames(msgspec.Struct, frozen=True):
     Attributes:
         groups: The servers of each backend.
         peers: The backends whose links between servers support faults.
-        toggles: The names of all settings; `settings` holds every valid `SETTING=VALUE`.
-        alike: The names of the settings that have the same value in both variants.
+        setting_names: The names of all settings.
+        assignments: Every valid `SETTING=VALUE`.
+        shared_settings: The names of the settings that have the same value in both variants.
         numbered: The processes of each `[[proc]]` that has a `count`.
     """
 
@@ -122,9 +126,9 @@ class SpecNames(msgspec.Struct, frozen=True):
     groups: Mapping[str, tuple[str, ...]]
     peers: frozenset[str]
     links: tuple[Link, ...]
-    toggles: frozenset[str]
-    settings: frozenset[str]
-    alike: frozenset[str]
+    setting_names: frozenset[str]
+    assignments: frozenset[str]
+    shared_settings: frozenset[str]
     numbered: Mapping[str, tuple[str, ...]] = {}
 
     @property
@@ -143,11 +147,11 @@ def split_by_target(faults: Iterable[Fault], numbered: Mapping[str, tuple[str, .
     return tuple(
         expanded
         for fault in faults
-        for expanded in (_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
+        for expanded in (_expand_in_turn(fault, numbered[fault.target]) if fault.in_turn else (fault,))
     )
 
 
-def _in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
+def _expand_in_turn(fault: Fault, names: tuple[str, ...]) -> Iterator[Fault]:
     return (
         msgspec.structs.replace(fault, target=name, nth=nth, in_turn=False) for nth, name in enumerate(names, fault.nth)
     )
@@ -160,7 +164,7 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     for name in ("at_ms", "after_ms", "ms", "delay_ms", "jitter_ms"):
         duration = getattr(fault, name)
         if duration is not None:
-            yield from duration_errors(f"{key}.{name}", duration, known.toggles)
+            yield from duration_errors(f"{key}.{name}", duration, known.setting_names)
     if fault.do == "skew" and fault.target not in known.processes:
         yield f"{key}.target: skew requires a [[proc]] of this spec, not {fault.target!r}"
     elif fault.in_turn:
@@ -173,9 +177,9 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     elif (unknown := _unknown_target(fault.target, known)) is not None:
         yield f"{key}.target: {unknown}"
     setting_name = fault.when.partition("=")[0]
-    if fault.when and fault.when not in known.settings:
-        yield unknown_setting_error(f"{key}.when", fault.when, known.settings)
-    elif fault.when and setting_name not in known.alike:
+    if fault.when and fault.when not in known.assignments:
+        yield unknown_setting_error(f"{key}.when", fault.when, known.assignments)
+    elif fault.when and setting_name not in known.shared_settings:
         yield f"{key}.when: {setting_name!r} differs between the variants, but both variants must have the same faults"
 
 
@@ -212,18 +216,18 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
 
 
 def _field_errors(key: str, fault: Fault) -> Iterator[str]:
-    needed, allowed = _FIELDS[fault.do]
-    for name in _OPTIONAL:
+    needed, allowed = _FIELDS_BY_TYPE[fault.do]
+    for name in _TYPE_FIELDS:
         given = getattr(fault, name) != getattr(_FAULT_WITH_DEFAULTS, name)
         if name in needed and not given:
-            yield f"{key}.{name}: required for {standard_value(fault.do)}; expected {_EXPECTED[name]}"
+            yield f"{key}.{name}: required for {standard_value(fault.do)}; expected {_EXPECTED_VALUES[name]}"
         elif given and name not in (*needed, *allowed):
             yield f"{key}.{name}: not supported by {standard_value(fault.do)}; remove it"
     if fault.where and (len(fault.where) != 1 or not all(fault.where.values())):
         yield f"{key}.where: expected one field with at least one value"
     if fault.where and fault.nth > 1:
         yield f"{key}.nth: must be 1 when `where` is set"
-    if fault.do in _SIGNALLED and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
+    if fault.do in _SIGNAL_FAULTS and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
         yield f"{key}.where: expected one value and one hit, because {fault.do} happens only once"
     if not 0 <= fault.percent <= 100:
         yield f"{key}.percent: expected 0 to 100"
@@ -260,4 +264,4 @@ def _unknown_target(target: str, known: SpecNames) -> str | None:
     return f"unknown process {target!r}{did_you_mean(name, (*known.names, *known.groups))}"
 
 
-assert set(_FIELDS) == set(get_args(Verb))
+assert set(_FIELDS_BY_TYPE) == set(get_args(Verb))

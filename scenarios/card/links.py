@@ -1,7 +1,8 @@
 """The `[[link]]` tables of an incident spec, link targets, and the rules that active faults impose on each link.
 
-A link is a directed pair of names. Its traffic goes through a proxy (from a process to an external server, between two
-processes, or between etcd members) or directly between the servers of a built-in cluster. All functions are pure.
+A link is the network path from one named process to another. Faults on it are injected either by a proxy (from a
+process to a server, between two processes, or between external etcd members) or by the servers of a built-in cluster
+themselves. A link target is the `target` of a link fault: `A B | C D` or `A > B`. All functions are pure.
 
 Invariants:
 - `rules_by_link` depends only on the set of active faults, not on their order.
@@ -19,7 +20,7 @@ from cluster.faults.plan import LinkFault, compose_links
 from scenarios.card.parts import DurationSpec, Part
 
 Pair = tuple[str, str]  # source, target
-_WORD = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
+_TARGET_NAME = re.compile(r"[a-z][a-z0-9]*(?:\.[a-z]+(?:[+.]\d+)?)?\Z")
 PROXY_PREFIX = "x"
 PROXY_STARTED_EVENT = "proxy.stands"  # a proxy's first trace event, which names its two ends
 
@@ -31,7 +32,7 @@ class Link(Part, frozen=True):
         src: A process, or a replica whose replication stream from `dst` goes through the proxy.
         dst: A process, a server, or a backend (one proxy per server).
         delay_ms: The link's base latency.
-        when: A "SETTING=VALUE" without which the link is absent. It is also absent if either end is.
+        when: A condition, "SETTING=VALUE". The link exists only if it holds and both ends are part of the run.
     """
 
     src: str
@@ -57,7 +58,7 @@ def read_sides(target: str) -> Sides | None:
     groups = tuple(tuple(part.split()) for part in target.split(">" if one_way else "|"))
     valid = len(groups) == 2 if one_way else len(groups) >= 2
     names = [name for group in groups for name in group]
-    if not valid or not all(groups) or not all(map(_WORD.match, names)) or len(set(names)) < len(names):
+    if not valid or not all(groups) or not all(map(_TARGET_NAME.match, names)) or len(set(names)) < len(names):
         return None
     return Sides(groups, one_way)
 
@@ -86,7 +87,7 @@ class ResponseFault(msgspec.Struct, frozen=True, array_like=True):
     """Drops responses, or holds them for `hold_ms`, for requests whose `field` is one of `values`.
 
     It applies `hits` times per value. An empty `method` matches any method. An empty `field` with the value ""
-    matches any request.
+    matches any request. `step` is the index of the fault in the run.
     """
 
     step: int
@@ -101,8 +102,8 @@ class LinkRule(msgspec.Struct, frozen=True, array_like=True):
     """The combined faults of one directed link.
 
     Attributes:
-        answers: The faults that drop or hold responses.
-        refused: New connections are rejected.
+        response_faults: The faults that drop or hold responses.
+        rejects_connections: New connections are rejected.
         resets: How many times the link's connections have been reset so far.
     """
 
@@ -162,9 +163,9 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
     Attributes:
         backend: The backend that `dst` belongs to; empty if `dst` is a process.
-        rank: The 0-based index of `dst` among the backend's servers.
-        among: For a proxy in front of a cluster member, all members. `src` is then the backend's name, and all other
-            members connect through this proxy.
+        server_index: The 0-based index of `dst` among the backend's servers.
+        cluster_members: For a proxy in front of a cluster member, all members. `src` is then the backend's name, and
+            all other members connect through this proxy.
     """
 
     name: str
@@ -177,16 +178,18 @@ class LinkProxy(msgspec.Struct, frozen=True):
 
     @property
     def callers(self) -> tuple[str, ...]:
+        """The processes that connect through this proxy."""
         return tuple(server for server in self.among if server != self.dst) or (self.src,)
 
     @property
     def pairs(self) -> frozenset[Pair]:
+        """The directed links that this proxy controls, in both directions."""
         return frozenset(pair for caller in self.callers for pair in ((caller, self.dst), (self.dst, caller)))
 
 
 def plan_proxies(links: Iterable[Link], groups: Mapping[str, tuple[str, ...]]) -> tuple[LinkProxy, ...]:
     """Return one proxy per link and destination server, except from a server to itself, so each fails separately."""
-    ends = ((link, end) for link in links for end in _ends(link.dst, groups) if end[2] != link.src)
+    ends = ((link, end) for link in links for end in _destinations(link.dst, groups) if end[2] != link.src)
     return tuple(
         LinkProxy(f"{PROXY_PREFIX}{i}", link.src, end[2], link, end[0], end[1]) for i, (link, end) in enumerate(ends, 1)
     )
@@ -205,7 +208,7 @@ def backend_of(word: str, groups: Mapping[str, tuple[str, ...]]) -> str:
     return next((name for name, servers in groups.items() if word == name or word in servers), "")
 
 
-def _ends(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, int, str]]:
+def _destinations(word: str, groups: Mapping[str, tuple[str, ...]]) -> list[tuple[str, int, str]]:
     """Return (backend, server index, name) for each destination that `word` stands for; a process has no backend."""
     backend = backend_of(word, groups)
     if not backend:

@@ -1,12 +1,14 @@
 """The `[matrix]` table of an incident spec: two settings whose values `faultline matrix` runs in every combination.
 
-[matrix]
-rows = "write_level"
-columns = "read_level"
-says = "What the table shows."
-figures = ["saved"]
-starred = { ONE = ["ALL"] }
-star = "a read meets every replica"
+For example:
+
+    [matrix]
+    rows = "write_level"
+    columns = "read_level"
+    says = "What the table shows."
+    figures = ["saved"]
+    starred = { ONE = ["ALL"] }
+    star = "every read reaches every replica"
 """
 
 from __future__ import annotations
@@ -24,10 +26,10 @@ class Matrix(Part, frozen=True):
 
     Attributes:
         rows: The setting whose values label the rows; `columns` is the one for the columns.
-        says: The caption.
-        figures: The run metrics to show in each cell.
+        caption: The text above the table (TOML key "says").
+        metrics: The run metrics to show in each cell (TOML key "figures").
         starred: The cells to mark with a star, as row -> columns.
-        star: The footnote that explains the star.
+        footnote: The explanation of the star (TOML key "star").
     """
 
     rows: str

@@ -3,7 +3,7 @@
 Invariants:
 - Each validation error is one line that names the file, the line, the key and the expected value.
 - References between tables (a fault's target, a setting in an argument) are validated here, before any run starts.
-- The broken and fixed (`canonical`) variants differ only in the values of settings (`[[toggle]]`).
+- The broken and fixed variants differ only in the values of settings (`[[toggle]]` tables).
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from scenarios.card.positions import allowed_values, line_of
 from scenarios.card.processes import Proc, numbered_processes, proc_errors, process_count_errors
 from scenarios.card.view import View, Window, view_errors
 
-Variant = Literal["broken", "canonical"]
+Variant = Literal["broken", "canonical"]  # "canonical" is the stored name of the fixed variant
 Mechanism = Literal["selection", "agreement", "assignment", "suppression", "aggregation", "convergence"]
 _ERRORS_SHOWN_MAX = 100
 PEERS = tuple(GROUPS)  # backend kinds that run as a built-in cluster, unless external servers are given
 _NOT_ONE_OF = re.compile(r"Invalid enum value '(.*)'\Z")
-_SWITCHES = ({"off", "on"}, {"no", "yes"})
+_BOOLEAN_VALUE_PAIRS = ({"off", "on"}, {"no", "yes"})
 _SLUG = re.compile(r"[a-z0-9]+(-[a-z0-9]+)*\Z")
 
 
@@ -49,9 +49,9 @@ class ScenarioInfo(Part, frozen=True):
     Attributes:
         n: The incident's number in the original report.
         duration_s: The time limit; the run ends then even if its clients have not finished.
-        alone: Its timers are too tight for it to run concurrently with another run.
+        must_run_alone: Whether the incident is too timing-sensitive to run concurrently with another run.
         exact_scale: The time scale that reproduces the report's durations; 1 if they match or the report gives none.
-        usual_s: The typical workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
+        typical_durations_s: The workload durations of the broken and fixed variants on two idle cores; 0 if unmeasured.
         core_share: The share of a core that each process needs. With less, all durations are scaled up.
     """
 
@@ -69,7 +69,15 @@ class ScenarioInfo(Part, frozen=True):
 
 
 class SeedRow(Part, frozen=True):
-    """The `[seed]` table: the original report, verbatim. `canonical` lists its fixes and `real_world` its sources."""
+    """The `[seed]` table: the original report on which the incident is based, verbatim.
+
+    Attributes:
+        issue: The title.
+        task: The service's objective.
+        patterns: The design flaws that cause the failure.
+        fixes: The recommended fixes.
+        real_world: Related incidents and reading.
+    """
 
     issue: str
     situation: str
@@ -82,17 +90,18 @@ class SeedRow(Part, frozen=True):
 
 
 class SettingSpec(Part, frozen=True):
-    """A `[[toggle]]` table: one setting, with its values in the broken and fixed (`canonical`) variants.
+    """A `[[toggle]]` table: one setting, with its values in the `broken` and `fixed` variants.
 
     Attributes:
-        hot: It can be changed during a run (`set NAME VALUE`), so processes must call `process.toggle(name)` on each
-            use. A setting passed as an argument (`args = { x = "$name" }`) is read once and cannot be hot.
-        late: A clause that says what the fixed value cannot repair if it is set during a run, such as "holds taken
-            before never expire".
+        is_live: Whether it can be changed during a run (`set NAME VALUE`). Processes must then call
+            `process.setting(name)` on each use. A setting that is passed as an argument (`args = { x = "$name" }`) is
+            read once, so it cannot be live.
+        live_caveat: What the fixed value cannot repair if it is set during a run, as a clause such as "existing holds
+            never expire".
         patterns: The failure patterns in `[seed]` that it reproduces.
-        cures: The fixes in `[seed]` that it implements.
-        staged: It configures the failure rather than the service, so a trainee cannot change it.
-        refused: Known but unsupported values, each with the reason.
+        fixes: The fixes in `[seed]` that it implements.
+        configures_failure: Whether it configures the failure rather than the service. A trainee cannot change it.
+        unsupported: Known but unsupported values, each with the reason.
         formerly: Former names of values, which are still accepted, each with its current name.
     """
 
@@ -106,8 +115,12 @@ class SettingSpec(Part, frozen=True):
     patterns: tuple[str, ...] = ()
     cures: tuple[str, ...] = ()
     staged: bool = False
-    refused: dict[str, str] = msgspec.field(default_factory=dict)
+    refused: dict[str, str] = msgspec.field(default_factory=dict, name="refused")
     formerly: dict[str, str] = msgspec.field(default_factory=dict)
+
+    def value_in(self, variant: str) -> str:
+        """Return the setting's value in a variant, "broken" or "canonical"."""
+        return {"broken": self.broken, "canonical": self.canonical}[variant]
 
 
 class Conflict(Part, frozen=True):
@@ -121,8 +134,8 @@ class VerdictRule(Part, frozen=True):
     """The `[verdict]` table.
 
     Attributes:
-        bad: What one violation is, in words.
-        at_least: The violations that the broken variant must show. Fewer means that the incident was not reproduced.
+        violation_rule: The name of the rule that the broken variant violates, such as "duplicate_charge".
+        min_violations: The broken variant must have at least this many. Fewer means the incident was not reproduced.
         max_violations: The most violations that a passing run may have.
     """
 
@@ -138,32 +151,37 @@ class Observable(Part, frozen=True):
     what: str
 
 
-class Served(Part, frozen=True, rename={"measure": "is"}):
+class Served(Part, frozen=True):
     """The `[drill.served]` table, which measures the useful work of the service.
 
     Attributes:
-        measure: A metric expression, as in alerts.
-        cured: Its value in the fixed variant.
+        expression: A metric expression, as in alerts.
+        fixed: Its value in the fixed variant.
     """
 
-    measure: str
+    measure: str = msgspec.field(name="is")
     cured: float
 
 
 class Drill(Part, frozen=True, kw_only=True):
-    """The `[drill]` table. A spec has either `diagnosis`, or `right` and `wrong`; `completed` derives the other form.
+    """The `[drill]` table: the alerts, answers, hints and targets for an on-call drill of the incident.
+
+    A spec has either `[[drill.diagnosis]]` tables or the keys `right` and `wrong`. `completed` derives the other form.
 
     Attributes:
-        alerts: Descriptions of the alerts, for display before anything runs.
-        alert: The alert rules that are evaluated against a run's records.
-        before: The variant of the baseline batches. Use "fixed" (stored as "cured") if the broken settings cause
-            violations without any fault; the incident then starts with a settings change.
-        served: Without it, any batch with no violations is clean, even one that did no work.
-        shown_by: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in addition
-            to the files that the oracle cites.
-        right_actions: Actions that fix the incident; `relieving` ones only mitigate it and `harmful` ones worsen it.
-        telltale: The key evidence for the root cause.
-        par_detect_s: The target time to acknowledge the page; `par_recover_s` is the basis of the recovery target.
+        alert_descriptions: Descriptions of the alerts, for display before anything runs.
+        alert_rules: The alert rules that are evaluated against a run's records.
+        baseline_variant: The variant that runs before the incident. A spec uses "fixed" (stored as "cured") if the
+            broken settings cause violations without any fault; the incident then starts with a settings change.
+        served: The measure of useful work. Without it, any batch with no violations is clean, even an idle one.
+        evidence_logs: Prefixes of log files that show the root cause ("trace/kv" covers kv1, kv2 and so on), in
+            addition to the files that the oracle cites.
+        fixing_actions: Actions that fix the incident.
+        mitigating_actions: Actions that only reduce its impact.
+        harmful_actions: Actions that make it worse.
+        key_evidence: The observation that identifies the root cause.
+        target_detect_s: The target time to acknowledge the page.
+        target_recover_s: The basis of the target time to recover.
     """
 
     alerts: tuple[str, ...]
@@ -190,7 +208,7 @@ class Drill(Part, frozen=True, kw_only=True):
         return next(diagnosis for diagnosis in self.diagnosis if diagnosis.right)
 
     def completed(self) -> Drill:
-        """Return a copy in which `diagnosis`, `right` and `wrong` are all set."""
+        """Return a copy in which `diagnoses`, `right` and `wrong` are all set."""
         if not self.diagnosis:
             return msgspec.structs.replace(self, diagnosis=from_right_and_wrong(self.right, self.wrong))
         wrong = tuple(diagnosis.with_reason for diagnosis in self.diagnosis if not diagnosis.right)
@@ -198,19 +216,19 @@ class Drill(Part, frozen=True, kw_only=True):
 
 
 class IncidentSpec(Part, frozen=True, kw_only=True):
-    """A complete incident spec. Each field is the TOML table or array of the same name.
+    """A complete incident spec. Each field is one TOML table or array of tables.
 
     Attributes:
-        seed: The original report of the incident, not a random seed.
-        toggle: The settings.
+        report: The original report of the incident (`[seed]`).
+        settings: The `[[toggle]]` tables.
         window: The period in which a fault causes violations.
-        erratum: Corrections to the original report.
+        errata: Corrections to the original report.
     """
 
     scenario: ScenarioInfo
     seed: SeedRow
     proc: tuple[Proc, ...]
-    backend: dict[str, Backend] = msgspec.field(default_factory=dict)
+    backend: dict[str, Backend] = msgspec.field(default_factory=dict, name="backend")
     link: tuple[Link, ...] = ()
     toggle: tuple[SettingSpec, ...]
     conflict: tuple[Conflict, ...] = ()
@@ -230,10 +248,10 @@ class IncidentSpec(Part, frozen=True, kw_only=True):
 
     def variant_settings(self, variant: str) -> dict[str, str]:
         """Return the value of each setting in a variant, "broken" or "canonical"."""
-        return {setting.name: getattr(setting, variant) for setting in self.toggle}
+        return {setting.name: setting.value_in(variant) for setting in self.toggle}
 
     @property
-    def settings(self) -> frozenset[str]:
+    def assignments(self) -> frozenset[str]:
         """Every valid `SETTING=VALUE`."""
         return frozenset(f"{setting.name}={value}" for setting in self.toggle for value in setting.values)
 
@@ -256,7 +274,7 @@ def parse_spec(text: str, file: str) -> IncidentSpec:
         raise _spec_error([restore_key(_error_with_key_first(str(error)), renamed)], text, file) from None
     # The counts come first: every other check builds a name for each process and server.
     count_errors = [*process_count_errors(spec.proc), *server_count_errors(spec.backend)]
-    if errors := count_errors or list(islice(_errors(spec), _ERRORS_SHOWN_MAX)):
+    if errors := count_errors or list(islice(_validation_errors(spec), _ERRORS_SHOWN_MAX)):
         raise _spec_error([restore_key(error, renamed) for error in errors], text, file)
     spec = msgspec.structs.replace(spec, drill=spec.drill.completed())
     return msgspec.structs.replace(
@@ -304,7 +322,7 @@ def _time_errors(info: ScenarioInfo) -> Iterator[str]:
         yield f"scenario.core_share: expected 0 to 1, not {info.core_share:g}"
 
 
-def _errors(spec: IncidentSpec) -> Iterator[str]:
+def _validation_errors(spec: IncidentSpec) -> Iterator[str]:
     """Yield the validation errors that the types alone cannot catch, each starting with its key."""
     if not _SLUG.match(spec.slug):
         yield f"scenario.slug: invalid slug {spec.slug!r}; expected words of a-z and 0-9 joined by '-'"
@@ -314,10 +332,10 @@ def _errors(spec: IncidentSpec) -> Iterator[str]:
     yield from _duplicate_errors("toggle", (setting.name for setting in spec.toggle))
     for i, setting in enumerate(spec.toggle):
         yield from _setting_spec_errors(f"toggle[{i}]", setting, spec.seed)
-    yield from _setting_errors(spec)
-    hot = {setting.name for setting in spec.toggle if setting.hot}
+    yield from _setting_reference_errors(spec)
+    live_settings = {setting.name for setting in spec.toggle if setting.hot}
     yield from proc_errors(
-        spec.proc, {setting.name: setting.values for setting in spec.toggle}, hot, proxies=bool(spec.link)
+        spec.proc, {setting.name: setting.values for setting in spec.toggle}, live_settings, has_proxies=bool(spec.link)
     )
     processes = [proc.name for proc in numbered_processes(spec.proc)]
     for i, link in enumerate(spec.link):
@@ -347,9 +365,9 @@ def _known_names(spec: IncidentSpec) -> SpecNames:
         groups={name: server_names(name, backend) for name, backend in spec.backend.items()},
         peers=frozenset(name for name, backend in spec.backend.items() if backend.kind in PEERS),
         links=spec.link,
-        toggles=frozenset(setting.name for setting in spec.toggle),
-        settings=spec.settings,
-        alike=frozenset(setting.name for setting in spec.toggle if setting.broken == setting.canonical),
+        setting_names=frozenset(setting.name for setting in spec.toggle),
+        assignments=spec.assignments,
+        shared_settings=frozenset(setting.name for setting in spec.toggle if setting.broken == setting.canonical),
     )
 
 
@@ -366,26 +384,29 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
         seen.setdefault(name, i)
 
 
-def _setting_spec_errors(key: str, setting: SettingSpec, seed: SeedRow) -> Iterator[str]:
-    switches = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
-    if len(switches) == 2 and switches not in _SWITCHES:
-        yield f"{key}.values: values are compared literally; use off and on, not {' and '.join(sorted(switches))}"
+def _setting_spec_errors(key: str, setting: SettingSpec, report: SeedRow) -> Iterator[str]:
+    boolean_values = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
+    if len(boolean_values) == 2 and boolean_values not in _BOOLEAN_VALUE_PAIRS:
+        yield f"{key}.values: values are compared literally; use off and on, not {' and '.join(sorted(boolean_values))}"
     for variant in ("broken", "canonical"):
-        if getattr(setting, variant) not in setting.values:
-            yield f"{key}.{variant}: {getattr(setting, variant)!r} is not one of {', '.join(setting.values)}"
+        if setting.value_in(variant) not in setting.values:
+            yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"
     for value in setting.refused:
         if value in setting.values:
             yield f"{key}.refused: {value!r} is also listed in `values`; remove one of them"
-    for field, known in (("patterns", seed.patterns), ("cures", seed.canonical)):
-        for text in getattr(setting, field):
+    for field, texts, known in (
+        ("patterns", setting.patterns, report.patterns),
+        ("cures", setting.cures, report.canonical),
+    ):
+        for text in texts:
             if text not in known:
                 yield f"{key}.{field}: {text!r} is not listed in [seed]{did_you_mean(text, known)}"
 
 
-def _setting_errors(spec: IncidentSpec) -> Iterator[str]:
+def _setting_reference_errors(spec: IncidentSpec) -> Iterator[str]:
     """Validate the references to settings in the matrix, the backends and the conflicts."""
-    known = spec.settings
-    allowed = {toggle.name: toggle.values for toggle in spec.toggle}
+    known = spec.assignments
+    allowed = {setting.name: setting.values for setting in spec.toggle}
     if spec.matrix is not None:
         yield from matrix_errors(spec.matrix, allowed)
     yield from backend_errors(spec.backend, allowed, {proc.name for proc in numbered_processes(spec.proc)})
@@ -396,8 +417,8 @@ def _setting_errors(spec: IncidentSpec) -> Iterator[str]:
 
 
 def _link_errors(key: str, link: Link, spec: IncidentSpec, processes: Collection[str]) -> Iterator[str]:
-    if link.when and link.when not in spec.settings:
-        yield unknown_setting_error(f"{key}.when", link.when, spec.settings)
+    if link.when and link.when not in spec.assignments:
+        yield unknown_setting_error(f"{key}.when", link.when, spec.assignments)
     followers = {server for name, backend in spec.backend.items() for server in replicas(name, backend)}
     if link.src not in {*processes, *followers}:
         yield f"{key}.src: unknown process {link.src!r}{did_you_mean(link.src, processes)}"
@@ -425,7 +446,7 @@ def spec_for_settings(spec: IncidentSpec, values: Mapping[str, str]) -> Incident
 
 
 def without_faults(spec: IncidentSpec) -> IncidentSpec:
-    """Return the spec without its faults, and with each process's `calm` arguments applied."""
+    """Return the spec without its faults, and with each process's `baseline_args` applied."""
     procs = tuple(msgspec.structs.replace(proc, args=proc.args | proc.calm) for proc in spec.proc)
     return msgspec.structs.replace(spec, fault=(), proc=procs)
 

@@ -1,4 +1,4 @@
-"""The range check for every number in an incident spec."""
+"""Rejects numbers in an incident spec that are `nan`, infinite or too large, before any other validation."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ from cluster.commands.words import did_you_mean
 
 # A name is part of a Unix socket's path, which holds about a hundred bytes.
 NAME = re.compile(r"[a-z][a-z0-9]{0,11}\Z")
-_ON = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
+_TRIGGER = re.compile(r"(failpoint|trace):([a-z][a-z_.]*)@([a-z0-9]+)\Z")
 _PRODUCT = re.compile(r"([a-z_]+_ms)(?: \* (\d+(?:\.\d+)?))?\Z")
 _NUMBER = re.compile(r"\d+(?:\.\d+)?\Z")
 
@@ -36,7 +36,7 @@ class Trigger(msgspec.Struct, frozen=True):
 
 def find_trigger(text: str) -> Trigger | None:
     """Parse a trigger, or return None if `text` is not one."""
-    match = _ON.match(text)
+    match = _TRIGGER.match(text)
     return None if match is None else Trigger(match[1], match[2], match[3])
 
 

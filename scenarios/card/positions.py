@@ -8,7 +8,9 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Mapping
-from typing import Any, Literal, get_args, get_origin, get_type_hints
+from typing import Any, Literal, get_args, get_origin
+
+import msgspec
 
 _HEADER = re.compile(r"\s*(\[\[?)\s*([^\[\]#]+?)\s*\]")
 _KEY = re.compile(r"\s*([A-Za-z0-9_.\-]+)\s*=")
@@ -58,11 +60,11 @@ def _nearest(key_path: str, line_numbers: Mapping[str, int]) -> int | None:
 
 
 def allowed_values(struct: type, key_path: str) -> tuple[str, ...]:
-    """Return the values of the key `key_path` in `struct` if its type is a `Literal`, else ()."""
+    """Return the values of the TOML key `key_path` in `struct` if its type is a `Literal`, else ()."""
     kind: Any = struct
     for name in re.sub(r"\[[^\]]*\]", "", key_path).split("."):
-        fields = get_type_hints(kind) if isinstance(kind, type) else {}
-        kind = fields.get(name, kind)
+        if isinstance(kind, type) and issubclass(kind, msgspec.Struct):
+            kind = next((field.type for field in msgspec.structs.fields(kind) if field.encode_name == name), kind)
         if get_origin(kind) in (tuple, dict):
             kind = next(argument for argument in reversed(get_args(kind)) if argument is not Ellipsis)
     return tuple(map(str, get_args(kind))) if get_origin(kind) is Literal else ()

@@ -20,21 +20,23 @@ class Proc(Part, frozen=True):
     """One process, or a group of identical ones.
 
     Attributes:
+        app: The module that the process runs, relative to `scenarios`.
         count: Start this many numbered copies: `n` with 50 gives `n1` to `n50`. 0 starts one, without a number.
         args: `$name` expands to a setting's value and `$workload` to the generated workload. Numbers whose key ends
             in `_ms` are multiplied by the time scale.
-        calm: Overrides of `args` for a run without faults, where load or growth causes the incident.
-        client: The run ends when all clients have finished.
-        editor: The user can send text to it with the `type` command.
+        baseline_args: Overrides of `args` for a run without faults (TOML key "calm"). They are needed if load or data
+            growth, rather than a fault, causes the incident.
+        client: Whether it is a client. The run ends when all clients have finished.
+        editor: Whether the user can send text to it with the `type` command.
         start_on: A "trace:EVENT@PROCESS" that starts it. By default it starts before the workload.
-        when: A "SETTING=VALUE" without which it is not started.
+        when: A condition, "SETTING=VALUE". The process is started only if it holds.
     """
 
     name: str
     app: str
     count: int = 0
     args: dict[str, Any] = msgspec.field(default_factory=dict)
-    calm: dict[str, Any] = msgspec.field(default_factory=dict)
+    calm: dict[str, Any] = msgspec.field(default_factory=dict, name="calm")
     client: bool = False
     editor: bool = False
     start_on: str = ""
@@ -47,6 +49,7 @@ class Proc(Part, frozen=True):
 
     @property
     def names(self) -> tuple[str, ...]:
+        """The names of the processes that this table starts."""
         return tuple(f"{self.name}{number}" for number in range(1, self.count + 1)) or (self.name,)
 
 
@@ -75,14 +78,18 @@ def process_count_errors(procs: Iterable[Proc]) -> Iterator[str]:
 
 
 def proc_errors(
-    procs: tuple[Proc, ...], allowed_values: Mapping[str, tuple[str, ...]], hot: Container[str], *, proxies: bool
+    procs: tuple[Proc, ...],
+    allowed_values: Mapping[str, tuple[str, ...]],
+    live_settings: Container[str],
+    *,
+    has_proxies: bool,
 ) -> Iterator[str]:
     """Yield the validation errors of the processes.
 
     Args:
         allowed_values: The values of each setting.
-        hot: The names of the live settings.
-        proxies: Whether the spec has links, whose proxy names are then reserved.
+        live_settings: The names of the live settings.
+        has_proxies: Whether the spec has links, whose proxy names are then reserved.
     """
     processes: dict[str, int] = {}  # name -> the first entry that has it
     settings = {f"{name}={value}" for name, values in allowed_values.items() for value in values}
@@ -93,14 +100,14 @@ def proc_errors(
                 f"{key}.name: invalid name {proc.names[-1]!r}; "
                 "expected a lowercase letter and up to 11 more letters or digits"
             )
-        if proxies and any(map(_PROXY.match, proc.names)):
+        if has_proxies and any(map(_PROXY.match, proc.names)):
             yield f"{key}.name: the name {proc.name!r} is reserved for a link proxy"
         for name in proc.names:
             if processes.setdefault(name, i) != i:
                 yield f"{key}.name: the name {name!r} is already used by proc[{processes[name]}]"
         if proc.when and proc.when not in settings:
             yield unknown_setting_error(f"{key}.when", proc.when, settings)
-        yield from _argument_errors(key, proc, allowed_values, hot)
+        yield from _argument_errors(key, proc, allowed_values, live_settings)
     for i, proc in enumerate(procs):
         trigger = find_trigger(proc.start_on)
         if proc.start_on and (
@@ -115,13 +122,13 @@ def proc_errors(
             )
 
 
-def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], hot: Container[str]) -> Iterator[str]:
+def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], live_settings: Container[str]) -> Iterator[str]:
     for name, value in proc.args.items():
         if not isinstance(value, str) or not value.startswith("$"):
             continue
         if value[1:] not in settings and value != "$workload":
             yield f"{key}.args.{name}: {value!r} is neither $workload nor a setting{did_you_mean(value[1:], settings)}"
-        if value[1:] in hot:
+        if value[1:] in live_settings:
             yield (
                 f"{key}.args.{name}: {value[1:]} is a live setting, but arguments are read only at startup; "
                 "use process.toggle()"

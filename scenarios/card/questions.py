@@ -33,9 +33,11 @@ class Questions(msgspec.Struct, frozen=True):
     """The questions about one incident.
 
     Attributes:
-        remedies: The candidate fixes; `causes` are the candidate root causes.
-        guess: The `[demo]` question about the outcome, with the options `guesses`; empty without `[demo]`.
-        promise: The service's objective.
+        fixes: The candidate fixes.
+        causes: The candidate root causes.
+        outcome_question: The `[demo]` question about the outcome; empty without `[demo]`.
+        outcomes: The options for that question.
+        objective: The service's objective.
         alerts: The alerts that the on-call engineer saw.
     """
 
@@ -54,7 +56,7 @@ def letter_of(index: int) -> str:
 
 
 def build_questions(spec: IncidentSpec) -> Questions:
-    """Build the questions. The remedies are one fix, at most one partial mitigation, and a few harmful actions."""
+    """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
     drill = spec.drill
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnosis)
     remedies = (

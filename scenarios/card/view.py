@@ -18,7 +18,7 @@
     [[view.column.stage]]
     of = "trace:store.shadow"
     says = "asks {asks}"                # may contain record fields
-    value = "asking"                    # what `bad` and `good` compare (default: `says`); may contain fields too
+    value = "asking"                    # what `bad` and `good` compare (default: the text); may contain fields too
     [[view.column]]
     title = "cells"                     # the last column may show a `Strip` field, with one glyph per cell
     of = "trace/edge:sketch.row"
@@ -36,7 +36,7 @@
     bad = "> 200"
     depth = 15                          # how far the y axis extends below zero
 
-`View` describes the layouts other than a table.
+`View` describes the layouts other than a table. A strip is a one-line picture of an array, such as a sketch's counters.
 
 Invariants:
 - A view only displays records. Red is a visual hint; the oracle alone decides the verdict.
@@ -63,12 +63,17 @@ _SHOW = re.compile(r"count\Z|(sum|newest|each|words) ([a-z_]+)\Z|repeats( [a-z_]
 KINDS = {"ledger": "kind", "history": "type", "trace": "event"}
 
 
-class _Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
+class _ViewTable(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
     """Rejects unknown keys, so that a typo cannot silently select a default."""
 
 
-class Stage(_Part, frozen=True):
-    """One state of a row. `says` is its text, with `{field}` placeholders; an empty text clears the state."""
+class Stage(_ViewTable, frozen=True):
+    """One state that a column can show, entered when a record from the source `of` arrives.
+
+    Attributes:
+        text: The text to show, with `{field}` placeholders (TOML key "says"). An empty text clears the state.
+        value: What the column's `bad` and `good` tests compare. The default is the text.
+    """
 
     of: str
     says: str = ""
@@ -77,14 +82,14 @@ class Stage(_Part, frozen=True):
     value: str = ""
 
 
-class Column(_Part, frozen=True):
+class Column(_ViewTable, frozen=True):
     """A column of the table, or a counter below it. The module docstring shows the other keys.
 
     Attributes:
         where: Use only records that have these field values.
         row: The field that identifies the row, if it differs from `view.rows`.
-        until: Sources in the same file whose records retract the value that they name. The column shows the value that
-            remains, and since when.
+        until: Sources in the same file whose records clear the cell if they name its current value, as a
+            `lock.released` record clears the lock's holder.
     """
 
     title: str
@@ -115,7 +120,7 @@ class Strip(msgspec.Struct, frozen=True):
     used: int | None = None
 
 
-class Curve(_Part, frozen=True, kw_only=True):
+class Curve(_ViewTable, frozen=True, kw_only=True):
     """A plot of a record field, or of the record "count", from -`depth` to `full`. `bad` values are red."""
 
     title: str
@@ -127,7 +132,7 @@ class Curve(_Part, frozen=True, kw_only=True):
     bad: str = ""
 
 
-class View(_Part, frozen=True):
+class View(_ViewTable, frozen=True):
     """The incident's own dashboard pane. It is a table unless one of the layout keys is set.
 
     Attributes:
@@ -162,8 +167,11 @@ def rule_display_name(view: View, rule: str) -> str:
     return view.rules.get(rule, rule.replace("_", " "))
 
 
-class Window(_Part, frozen=True):
-    """The period in which a fault of `process` causes violations: from the first `opens` to the next `closes`."""
+class Window(_ViewTable, frozen=True):
+    """The vulnerable window: the period in which a fault of `process` causes violations.
+
+    It lasts from a record of the source `opens` to the next record of the source `closes`. `what` describes it.
+    """
 
     process: str
     opens: str
@@ -301,7 +309,7 @@ def view_errors(view: View, window: Window | None, processes: tuple[str, ...]) -
     for part, columns in (("column", view.column), ("counter", view.counter)):
         for i, column in enumerate(columns):
             yield from _column_errors(
-                f"view.{part}[{i}]", column, processes, named=part == "counter" or bool(column.row or view.rows)
+                f"view.{part}[{i}]", column, processes, has_row_field=part == "counter" or bool(column.row or view.rows)
             )
             yield from _same_as_errors(f"view.{part}[{i}]", column, view.column if part == "column" else ())
             if column.strip and (part == "counter" or column is not view.column[-1]):
@@ -338,7 +346,7 @@ def _curve_errors(key: str, curve: Curve, processes: tuple[str, ...]) -> Iterato
         yield f"{key}.bad: expected a comparison such as '> 1', not {curve.bad!r}"
 
 
-def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, named: bool) -> Iterator[str]:
+def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_row_field: bool) -> Iterator[str]:
     if bool(column.of) == bool(column.stage):
         yield f"{key}: expected exactly one of `of` and `stage`"
     for i, part in enumerate(parts(column)):
@@ -347,7 +355,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, name
         yield from source_errors(f"{key}.until", source, processes)
     if column.until and read_measure(column)[0] != "newest":
         yield f"{key}.until: requires `show` to be a field name"
-    if not named:
+    if not has_row_field:
         yield f"{key}.row: missing; set it or view.rows to the field that identifies a row"
     if not _SHOW.match(column.show):
         yield (
@@ -369,6 +377,7 @@ def _same_as_errors(key: str, column: Column, columns: tuple[Column, ...]) -> It
 
 
 def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[str]:
+    """Yield an error if `text` is not a valid record source, or names a process that is not in `processes`."""
     match = _SOURCE.match(text)
     if match is None or (match[2] and match[2] not in processes):
         yield f"{key}: expected 'ledger|history|trace[/PROCESS]:KIND' naming a process in this spec, not {text!r}"

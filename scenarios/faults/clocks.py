@@ -1,5 +1,7 @@
 """Clock skew faults: sends each process its wall clock offset and waits for the acknowledgement.
 
+A step is one fault of an incident run (`scenarios.faults.log`).
+
 Invariants:
 - Only the wall clock that a process reads changes. Its timers and all record timestamps use true time.
 - Overlapping skews add up.
@@ -20,7 +22,7 @@ from scenarios.records import HAND
 
 
 class ClockFaults:
-    """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset; `skewed` receives the acknowledgement."""
+    """Tracks the active skews. `send_skew(process, skew_ms)` sends an offset, and `on_skew_applied` gets the reply."""
 
     def __init__(self, log: FaultLog, send_skew: Callable[[str, float], None], later: Later) -> None:
         self._log = log
@@ -58,18 +60,19 @@ class ClockFaults:
         return f"heal {', '.join(step.fault.target for step in active)}" if active else ""
 
     def begin(self, step: Step, names: Iterable[str]) -> None:
+        """Start a skew step on the named processes."""
         names = tuple(names)
         self._log.begin(step, names)
         for name in names:
             self._active_steps.setdefault(name, []).append(step)
-            self._request(name, step, begins=True)
+            self._request(name, step, is_start=True)
 
     def skewed(self, name: str, skew_ms: float) -> None:
-        """Handle an acknowledgement, which confirms every request up to the one with this offset."""
+        """Handle a process's acknowledgement, which confirms every request up to the one with this offset."""
         pending = self._unconfirmed.get(name, [])
         while pending:
-            skew, step, begins = pending.pop(0)
-            if not begins:
+            skew, step, is_start = pending.pop(0)
+            if not is_start:
                 self._log.ended(step, name, now_ns() // 1_000)
             elif self._log.landed(step, name, now_ns() // 1_000) and step.ms is not None:
                 self._later(step.ms, lambda step=step: self._end(step))  # type: ignore[misc]
@@ -85,10 +88,10 @@ class ClockFaults:
         for name, steps in self._active_steps.items():
             if step in steps:
                 steps.remove(step)
-                self._request(name, step, begins=False)
+                self._request(name, step, is_start=False)
 
-    def _request(self, name: str, step: Step, *, begins: bool) -> None:
-        self._unconfirmed.setdefault(name, []).append((self._skew_ms(name), step, begins))
+    def _request(self, name: str, step: Step, *, is_start: bool) -> None:
+        self._unconfirmed.setdefault(name, []).append((self._skew_ms(name), step, is_start))
         self._send_skew(name, self._skew_ms(name))
 
     def _skew_ms(self, name: str) -> float:

@@ -1,8 +1,9 @@
 """Link faults: sends versioned rules to the injectors that control the links, and waits for their acknowledgements.
 
-An injector (`LinkInjector`) is a proxy, or a built-in cluster whose servers apply link faults themselves.
+An injector (`LinkInjector`) is a proxy, or a built-in cluster whose servers apply link faults themselves. A step is one
+fault of an incident run (`scenarios.faults.log`).
 
-Invariant: a step has landed when every affected injector has applied it, and has ended when all have removed it. With
+Invariant: a step has started when every affected injector has applied it, and has ended when all have removed it. With
 no affected injector both happen immediately, so a variant that lacks the link still logs the same faults.
 """
 
@@ -71,15 +72,15 @@ class LinkFaults:
         if step.has_end:
             self._active[step] = _active_fault(step, pairs)
         self._log.begin(step, [injector.name for injector in self._injectors if injector.pairs & pairs])
-        self._apply(step, pairs, lands=True)
+        self._apply(step, pairs, is_start=True)
 
-    def _apply(self, step: Step, pairs: frozenset[Pair], *, lands: bool) -> None:
+    def _apply(self, step: Step, pairs: frozenset[Pair], *, is_start: bool) -> None:
         self._version += 1
         affected = [injector for injector in self._injectors if injector.pairs & pairs]
         if not affected:
-            self._confirm(step, "", now_ns() // 1_000, lands=lands)
+            self._confirm(step, "", now_ns() // 1_000, is_start=is_start)
         for injector in affected:
-            self._unconfirmed.setdefault(injector.name, []).append((self._version, step, lands))
+            self._unconfirmed.setdefault(injector.name, []).append((self._version, step, is_start))
             injector.apply(self._version, self._rules_of(injector))
 
     def applied(self, injector: str, version: int, at_us: int) -> None:
@@ -87,10 +88,10 @@ class LinkFaults:
         pending = self._unconfirmed.get(injector, [])
         self._unconfirmed[injector] = [entry for entry in pending if entry[0] > version]
         for _, step, starts in (entry for entry in pending if entry[0] <= version):
-            self._confirm(step, injector, at_us, lands=starts)
+            self._confirm(step, injector, at_us, is_start=starts)
 
-    def _confirm(self, step: Step, injector: str, at_us: int, *, lands: bool) -> None:
-        if not lands:
+    def _confirm(self, step: Step, injector: str, at_us: int, *, is_start: bool) -> None:
+        if not is_start:
             self._log.ended(step, injector, at_us)
         elif self._log.landed(step, injector, at_us) and step.undone_after_ms is not None:
             self._later(step.undone_after_ms, lambda: self._undo(step))
@@ -102,7 +103,7 @@ class LinkFaults:
         """End a step. Return False if it had already ended."""
         active = self._active.pop(step, None)
         if active is not None:
-            self._apply(step, active.pairs, lands=False)
+            self._apply(step, active.pairs, is_start=False)
         return active is not None
 
 

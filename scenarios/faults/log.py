@@ -1,10 +1,13 @@
-"""Fault steps and their log, `faults.jsonl`: one line when a step has landed on all targets, and one when it ends.
+"""Fault steps and their log, `faults.jsonl`.
 
-A step is one fault of a run. It has landed once its targets confirm that it is in effect. The logged phases are
-"chosen" (the user approved the step), "landed", "hit" (a repeating step occurred once more) and "ended".
+A step is one fault of an incident run, from the spec or from the user. Each line of the log has one of these phases:
+- "chosen": the user approved the step in a manual run.
+- "landed": all targets have confirmed that the step is in effect.
+- "hit": a repeating step occurred once more.
+- "ended": all targets have confirmed that the step is no longer in effect.
 
 Invariants:
-- The log records what happened, not what was requested: a step that never landed is absent.
+- The log records what happened, not what was requested: a step that never took effect has no "landed" line.
 - Two variants are comparable only if their logs are equal without timestamps and sorted by step (`comparable_log`).
   The file itself is in time order, which can vary between runs for overlapping steps.
 - Steps that are still active when the run ends are logged as ended, so the run's length does not affect comparison.
@@ -30,7 +33,13 @@ _RUN_SPECIFIC_FIELDS = ("mono_ns", "who")
 
 
 class Step(msgspec.Struct, frozen=True, eq=False):
-    """A fault with its durations evaluated for this run, compared by identity. `ms` is None if it is never undone."""
+    """A fault with its durations evaluated for this run. Steps are compared by identity.
+
+    Attributes:
+        index: The fault's position in the spec; negative for a manual fault.
+        on: The trigger, or None for a fault that starts at the time `at_ms` or on the user's command.
+        ms: The duration, or None if the fault is never undone.
+    """
 
     index: int
     fault: Fault
@@ -58,13 +67,14 @@ class Step(msgspec.Struct, frozen=True, eq=False):
 
     @property
     def undone_after_ms(self) -> float | None:
+        """The time until the step is undone, or None. For a response fault, `ms` is the response's delay instead."""
         return None if self.fault.do in RESPONSE_VERBS else self.ms
 
 
 def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: float) -> tuple[Step, ...]:
     """Build the steps of the faults that these settings enable, keeping their indexes in the spec."""
 
-    def length(text: str | float) -> float:
+    def evaluate_ms(text: str | float) -> float:
         return duration_ms(text, settings, scale)
 
     return tuple(
@@ -72,11 +82,11 @@ def build_steps(faults: Iterable[Fault], settings: Mapping[str, str], scale: flo
             index,
             fault,
             read_trigger(fault.on) if fault.on else None,
-            None if fault.at_ms is None else length(fault.at_ms),
-            length(fault.after_ms),
-            None if fault.ms == "" else length(fault.ms),
-            length(fault.delay_ms),
-            length(fault.jitter_ms),
+            None if fault.at_ms is None else evaluate_ms(fault.at_ms),
+            evaluate_ms(fault.after_ms),
+            None if fault.ms == "" else evaluate_ms(fault.ms),
+            evaluate_ms(fault.delay_ms),
+            evaluate_ms(fault.jitter_ms),
             fault.skew_ms * scale,
         )
         for index, fault in enumerate(faults)
@@ -100,7 +110,7 @@ class FaultLog:
         self._awaiting_start[step] = set(self._targets[step])
 
     def landed(self, step: Step, name: str, at_us: int) -> bool:
-        """Record one target's confirmation. Return whether it was the last one outstanding."""
+        """Record that the step is in effect on one target. Return whether that target was the last one outstanding."""
         waiting = self._awaiting_start.get(step, set())
         waiting.discard(name)
         if waiting or step not in self._awaiting_start:
@@ -120,6 +130,7 @@ class FaultLog:
         self._write(step, "hit", at_us, value=value)
 
     def ended(self, step: Step, name: str, at_us: int) -> None:
+        """Record that the step has ended on one target, and log its end once it has ended on all."""
         if step in self._awaiting_end:
             self._awaiting_end[step].discard(name)
             if not self._awaiting_end[step]:

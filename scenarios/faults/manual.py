@@ -22,7 +22,7 @@ VERBS = (
     "pause, resume, crash, restart, partition, isolate, latency, loss, drop-response, hold-response, skew, arm, type, "
     "heal and set"
 )
-_STATE_WORDS = {"up": "is running", "paused": "is paused", "gone": "is down"}
+_STATE_DESCRIPTIONS = {"up": "is running", "paused": "is paused", "gone": "is down"}
 
 
 class ManualFaults:
@@ -94,7 +94,7 @@ class ManualFaults:
     def _require_state(self, name: str, states: tuple[str, ...]) -> None:
         state = self._processes.states.get(name, "")
         if state not in states:
-            raise UsageError(f"{name} {_STATE_WORDS.get(state, 'has not started')}")
+            raise UsageError(f"{name} {_STATE_DESCRIPTIONS.get(state, 'has not started')}")
 
     def _begin(self, do: Verb, targets: tuple[str, ...], states: tuple[str, ...], for_us: int = 0) -> str:
         for name in targets:
@@ -109,7 +109,7 @@ class ManualFaults:
     def record_external_stop(self, name: str, at_us: int) -> None:
         """Record a SIGSTOP from outside faultline as a manual pause, since it modifies the run just the same."""
         self._processes.begin(
-            self._timeline.create_manual_step(Fault(do="pause", target=name, on=HAND)), (name,), by_itself=True
+            self._timeline.create_manual_step(Fault(do="pause", target=name, on=HAND)), (name,), self_inflicted=True
         )
         self._processes.stopped(name, at_us)
 

@@ -1,7 +1,9 @@
 """Process faults: sends signals, and tracks the state changes that the kernel reports to the parent.
 
+A step is one fault of an incident run (`scenarios.faults.log`).
+
 Invariants:
-- A step lands only when the kernel has reported the state change.
+- A step is logged only when the kernel has reported the state change.
 - A process that several steps paused or killed is resumed or restarted when the last of them ends. A kill without a
   duration does not block that: another step or the user may restart the process.
 - A stop or exit that no step requested is neither logged nor undone here.
@@ -18,7 +20,7 @@ from scenarios.lines import now_ns
 
 State = Literal["up", "paused", "gone"]
 _SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
-_ENDS = ("kill", "term")
+_EXIT_FAULTS = ("kill", "term")
 
 
 class ProcessFaults:
@@ -42,20 +44,20 @@ class ProcessFaults:
         self._healed: set[str] = set()  # those of `_resuming` that the user resumed from a pause of the spec
         self._keeping_down: dict[str, list[Step]] = {}  # process -> kill steps that end when it restarts
 
-    def begin(self, step: Step, names: Iterable[str], *, by_itself: bool = False) -> None:
-        """Start a step. With `by_itself`, the process is already acting on it at a failpoint, so send no signal."""
+    def begin(self, step: Step, names: Iterable[str], *, self_inflicted: bool = False) -> None:
+        """Start a step. With `self_inflicted`, send no signal: the process has already stopped or killed itself."""
         names = tuple(names)
         self._log.begin(step, names)
         for name in names:
             self._requested.setdefault(name, []).append(step)
-            if by_itself:
+            if self_inflicted:
                 continue
             if step.fault.do == "restart":
                 if not self._restart(name):
                     self._requested[name].remove(step)
             elif step.fault.do == "pause" and self._pauses.get(name) and name not in self._resuming:
                 self.stopped(name, now_ns() // 1_000)  # the kernel reports nothing for an already stopped process
-            elif step.fault.do in _ENDS and self.states.get(name) == "gone":
+            elif step.fault.do in _EXIT_FAULTS and self.states.get(name) == "gone":
                 self._take_requested(name, step.fault.do)
                 self._process_ended(step, name, now_ns() // 1_000)  # nor for one that has already exited
             else:
@@ -73,6 +75,7 @@ class ProcessFaults:
         return bool(requested)
 
     def _release(self, step: Step, name: str) -> None:
+        """End one pause step, and resume the process unless another step still pauses it."""
         held = self._pauses.get(name, [])
         if step not in held:
             return
@@ -93,6 +96,7 @@ class ProcessFaults:
         self._send(name, signal.SIGCONT)
 
     def continued(self, name: str, at_us: int) -> None:
+        """Record that a process resumed, which ends all of its pauses."""
         self.states[name] = "up"
         if name in self._healed:
             self._log.log_manual_action("heal", name, at_us)
@@ -123,7 +127,7 @@ class ProcessFaults:
 
     def exit_pending(self, name: str) -> bool:
         """Return whether a step has requested the process's exit and the kernel has not confirmed it yet."""
-        return any(step.fault.do in _ENDS for step in self._requested.get(name, ()))
+        return any(step.fault.do in _EXIT_FAULTS for step in self._requested.get(name, ()))
 
     def _process_ended(self, step: Step, name: str, at_us: int) -> None:
         self._log.landed(step, name, at_us)
@@ -143,6 +147,7 @@ class ProcessFaults:
             self._restart(name)
 
     def started(self, name: str, at_us: int) -> None:
+        """Record that a process started, which ends the steps that killed it and confirms those that restart it."""
         self.states[name] = "up"
         for step in self._keeping_down.pop(name, []):
             self._log.ended(step, name, at_us)

@@ -1,5 +1,7 @@
 """Schedules the fault steps of a run, and passes each to the process, link or clock handler when it is due.
 
+A step is one fault of an incident run (`scenarios.faults.log`).
+
 Invariants:
 - A failpoint step is armed before the workload starts, and the process performs it. This module starts all others.
 - A step at time 0 is in effect before the workload starts.
@@ -29,11 +31,11 @@ from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import Arm
 from scenarios.records import HAND
 
-EARLY_MS = 0.5  # how early a timer may fire without being rescheduled
+TIMER_TOLERANCE_MS = 0.5  # how early a timer may fire without being rescheduled
 VACANT_ROLE_RETRY_MS = 20.0  # the retry interval for a step whose target role is vacant
 
 
-def _itself(word: str) -> tuple[str, ...]:
+def _resolve_to_itself(word: str) -> tuple[str, ...]:
     return (word,)
 
 
@@ -54,7 +56,7 @@ class Actuators(msgspec.Struct, frozen=True):
     Attributes:
         send: Sends a signal to a process.
         restart: Starts a process again. Returns False if it is still running.
-        edges: The link injectors.
+        injectors: The link injectors.
         members: Resolves a name or role (`kv.leader`) to its processes. Raises `UsageError` if there are none.
         skew: Sends a process its wall clock offset in milliseconds.
         arm: Arms a failpoint in a process.
@@ -62,8 +64,8 @@ class Actuators(msgspec.Struct, frozen=True):
 
     send: Callable[[str, signal.Signals], None]
     restart: Callable[[str], bool]
-    edges: tuple[LinkInjector, ...] = ()
-    members: Callable[[str], tuple[str, ...]] = _itself
+    injectors: tuple[LinkInjector, ...] = ()
+    members: Callable[[str], tuple[str, ...]] = _resolve_to_itself
     skew: Callable[[str, float], None] = _do_nothing
     arm: Callable[[str, Arm], None] = _do_nothing
 
@@ -72,8 +74,8 @@ class Timeline:
     """Starts a run's fault steps from timers and trace events.
 
     Attributes:
-        ask: If set, it is called before the spec's steps start, with the steps and the process that is waiting at a
-            failpoint, if any. The answer is `approve` or `skip_steps`. If None, all steps run unprompted.
+        ask: The operator prompt of a manual run, or None. Before steps of the spec start, it is called with the steps
+            and the process that is waiting at a failpoint, if any. Its owner then calls `approve` or `skip_steps`.
     """
 
     def __init__(
@@ -86,7 +88,7 @@ class Timeline:
         self.log = FaultLog(file)
         self.processes = ProcessFaults(self.log, actuators.send, actuators.restart, self.later)
         self.clocks = ClockFaults(self.log, actuators.skew, self.later)
-        self.links = LinkFaults(self.log, actuators.edges, self.later)
+        self.links = LinkFaults(self.log, actuators.injectors, self.later)
         self._event_counts: Counter[tuple[str, str]] = Counter()  # by (event, process), across restarts
         self._hits: Counter[tuple[int, str]] = Counter()  # by (step index, `where` value)
         # Steps that will run whatever the workload does.
@@ -99,7 +101,7 @@ class Timeline:
         self._approved: set[Step] = set()
 
     def create_manual_step(self, fault: Fault, **overrides: Any) -> Step:
-        """Create and register a step for a manual fault. `overrides` overrides fields of `Step`."""
+        """Create and register a step for a manual fault. `overrides` sets fields of the step."""
         self._manual_count += 1
         blank: dict[str, Any] = {
             "on": None,
@@ -140,12 +142,12 @@ class Timeline:
 
     @property
     def pending(self) -> set[str]:
-        """The scheduled steps that have not landed yet. The run must not end before they do."""
+        """The scheduled steps that have not taken effect yet. The run must not end before they do."""
         return {f"fault[{step.index}]" for step in self._scheduled if not self.log.has_landed(step)}
 
     @property
     def pending_at_start(self) -> set[str]:
-        """The steps at time 0 that have not landed yet. The workload must not start before they do."""
+        """The steps at time 0 that have not taken effect yet. The workload must not start before they do."""
         return {f"fault[{step.index}]" for step in self._scheduled if step.at_ms == 0 and not self.log.has_landed(step)}
 
     def arms(self, process: str) -> list[Arm]:
@@ -193,7 +195,7 @@ class Timeline:
         elif step.fault.do == "delay":
             self.log.hit(step, value, now_ns() // 1_000)
         else:
-            self.processes.begin(step, (process,), by_itself=True)
+            self.processes.begin(step, (process,), self_inflicted=True)
 
     def _begin_after(self, step: Step, ms: float) -> None:
         self._scheduled.append(step)
@@ -237,11 +239,11 @@ class Timeline:
 
     def _start_or_retry(self, step: Step) -> None:
         try:
-            self._act(step)
+            self._dispatch(step)
         except UsageError:  # the target role is vacant: retry until it is filled or the run ends
             self.later(VACANT_ROLE_RETRY_MS, lambda: self._start_or_retry(step))
 
-    def _act(self, step: Step) -> None:
+    def _dispatch(self, step: Step) -> None:
         if step.fault.do == "skew":
             self.clocks.begin(step, self._members(step.fault.target))
             return
@@ -271,6 +273,7 @@ class Timeline:
     # ---- timers and shutdown
 
     def close(self) -> None:
+        """Cancel all timers, and log the end of the steps that are still active."""
         self._closed = True
         for timer in self._timers:
             timer.cancel()
@@ -280,14 +283,14 @@ class Timeline:
         """Call `callback` after `ms` milliseconds on the run's clock, unless the timeline is closed first."""
         due_ns = now_ns() + round(ms * 1e6)
 
-        def now() -> None:
+        def on_timer() -> None:
             self._timers.discard(timer)
             left_ms = (due_ns - now_ns()) / 1e6
-            if left_ms > EARLY_MS:  # the run was frozen in the meantime
+            if left_ms > TIMER_TOLERANCE_MS:  # the run was frozen in the meantime
                 self.later(left_ms, callback)
             else:
                 callback()
 
         if not self._closed:
-            timer = asyncio.get_running_loop().call_later(ms / 1_000, now)
+            timer = asyncio.get_running_loop().call_later(ms / 1_000, on_timer)
             self._timers.add(timer)

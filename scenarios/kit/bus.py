@@ -33,7 +33,7 @@ class Bus(Protocol):
         """Wait for the next message. Each topic is delivered in publication order, with redeliveries first."""
 
     async def ack(self, delivery: Delivery) -> None:
-        """Acknowledge a delivery so that it is not redelivered. Has no effect with QoS 0 or `acks_itself`."""
+        """Acknowledge a delivery so that it is not redelivered. Has no effect with QoS 0 or `auto_ack`."""
 
 
 @asynccontextmanager
@@ -43,7 +43,7 @@ async def open_bus(process: Process, kind: str, *, qos: int, acks_itself: bool) 
     Args:
         kind: Backend name: "mqtt", or "redis" (streams for QoS 1, pub/sub for QoS 0).
         qos: 0, 1 or 2.
-        acks_itself: If true, the library acknowledges on receipt, so a crash loses received but unprocessed
+        auto_ack: If true, the library acknowledges on receipt, so a crash loses received but unprocessed
             messages. If false, the application must call `ack`.
 
     Raises:

@@ -4,8 +4,8 @@ A request has a method name and keyword arguments; a response has an HTTP-style 
 
 Invariants:
 - There is no authentication: the sockets are in the run's private directory.
-- A timeout or a lost connection raises `OutcomeUnknown`: the call may have taken effect. `Unreached` means that
-  the call was not sent.
+- A timeout or a lost connection raises `OutcomeUnknown`: the call may have taken effect. `RequestNotSent` means that
+  it definitely has not.
 - Both sides limit each connection to `IN_FLIGHT_MAX` concurrent calls.
 """
 
@@ -102,14 +102,14 @@ class _ServerConnection(FramedConnection[Call]):
                 f"cannot call {message.method!r}: unknown method, or {IN_FLIGHT_MAX} calls already in flight"
             )
         self._in_flight += 1
-        response = self._answer(message)
+        response = self._respond(message)
         try:
             self._tasks.create_task(response)
         except RuntimeError as error:
             response.close()
             raise ProtocolError("the server is shutting down") from error  # closes the connection
 
-    async def _answer(self, call: Call) -> None:
+    async def _respond(self, call: Call) -> None:
         status, body = await self._methods[call.method](call.args)
         self._in_flight -= 1
         self.send(ANSWERS, Answer(call.id, status, body))

@@ -26,5 +26,5 @@ def encode(body: dict[str, Any]) -> bytes:
 
 
 def decode(payload: bytes) -> dict[str, Any]:
-    """Decode a message body. Raise one of `UNDECODABLE` if the payload is not a JSON object."""
+    """Decode a message body. Raise `msgspec.DecodeError` if the payload is not a JSON object."""
     return msgspec.json.decode(payload, type=dict[str, Any])

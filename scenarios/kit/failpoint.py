@@ -4,7 +4,7 @@ Invariants:
 - A signal (SIGSTOP, SIGKILL) is raised synchronously at the failpoint. No `except`, `finally` or other task runs
   first, so the fault hits its window even on a slow machine. Only `delay` blocks one task and lets the others run.
 - An unarmed failpoint costs one dictionary lookup.
-- A task is held at a failpoint for at most `HOLD_MAX_S`; a timeout is traced as `failpoint.gave_up`.
+- A task waits at a failpoint (see `Arm.hold`) for at most `HOLD_MAX_S`; a timeout is traced as `failpoint.gave_up`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Any
 
 from scenarios.process_messages import Arm
 
-EMPTY: Mapping[str, Any] = MappingProxyType({})
+NO_FIELDS: Mapping[str, Any] = MappingProxyType({})
 HOLD_MAX_S = 20.0
 _SIGNALS = {"pause": signal.SIGSTOP, "kill": signal.SIGKILL, "term": signal.SIGTERM}
 NotifyRunner = Callable[[int, str], None]
@@ -27,9 +27,9 @@ class Failpoints:
     """The armed failpoints of one process.
 
     Args:
-        tell: Writes an event to the process's trace.
-        say: Notifies the runner just before an action, with the fault's step number and the matched field value.
-        act: Raises a signal. Tests replace it.
+        trace: Writes an event to the process's trace.
+        notify_runner: Called just before an action, with the fault's index and the matched field value.
+        raise_signal: Raises a signal. Tests replace it.
     """
 
     def __init__(
@@ -48,7 +48,7 @@ class Failpoints:
         armed = _ArmedFailpoint(order, self._trace, self._notify_runner, self._raise_signal)
         self._armed.setdefault(order.failpoint, []).append(armed)
 
-    async def hit(self, name: str, fields: Mapping[str, Any] = EMPTY) -> None:
+    async def hit(self, name: str, fields: Mapping[str, Any] = NO_FIELDS) -> None:
         """Record a hit of the failpoint `name`, and perform any action that is due."""
         for armed in self._armed.get(name, ()):
             await armed.hit(fields)

@@ -5,9 +5,9 @@ guarantees depend on the configuration:
 
 - Storage. A result stored in the effect's own transaction exists if and only if the effect does. With any other store
   (`memory`, `separate`, `redis`), a crash between the effect and storing its result lets a retry repeat the effect.
-- Concurrency. With `locks`, a request whose key is in progress gets 409 and `retry_after_ms`. Without, both requests
-  find no result, and the later one overwrites the earlier one's (check-then-insert). With `unique` keys, the later
-  insert raises `KeyAlreadyUsed` instead, which rolls back its effect if they share a transaction.
+- Concurrency. With `locks_keys`, a request whose key is in progress gets 409 and `retry_after_ms`. Without it, both
+  requests find no result, and the later one overwrites the earlier one's (check-then-insert). With `unique` keys, the
+  later insert raises `KeyAlreadyUsed` instead, which rolls back its effect if they share a transaction.
 - Key reuse. If fingerprints are compared, reusing a key for a different request gets 422. Otherwise it silently gets
   the first request's result.
 
@@ -33,7 +33,7 @@ _UPSERT = "INSERT OR REPLACE INTO idempotency VALUES (?, ?)"
 KEYS_MAX = 100_000
 ServeOutcome = Literal["done", "replayed", "busy", "mismatch"]
 StatusAndBody = tuple[int, dict[str, Any]]
-_canonical = msgspec.json.Encoder(order="deterministic")
+_sorted_keys_encoder = msgspec.json.Encoder(order="deterministic")
 
 
 class KeyAlreadyUsed(FaultlineError):
@@ -59,7 +59,7 @@ def fingerprint(request: dict[str, Any]) -> str:
 
     Use integer cents for amounts: 60 and 60.0 have different fingerprints.
     """
-    return hashlib.sha256(_canonical.encode(request)).hexdigest()
+    return hashlib.sha256(_sorted_keys_encoder.encode(request)).hexdigest()
 
 
 class Store(Protocol):
@@ -95,8 +95,8 @@ class MemoryStore:
 class SqlStore:
     """A `Store` in the service's own SQLite database, which must contain `SCHEMA`.
 
-    `keep_within` joins the caller's transaction; `keep` commits separately. With `unique`, storing an existing key
-    raises `KeyAlreadyUsed` instead of overwriting it.
+    `keep_in_transaction` joins the caller's transaction; `keep` commits separately. With `unique`, storing an existing
+    key raises `KeyAlreadyUsed` instead of overwriting it.
     """
 
     def __init__(self, db: sqlite3.Connection, *, unique: bool = False) -> None:
@@ -111,6 +111,7 @@ class SqlStore:
         self.keep_within(key, kept)  # autocommit: a transaction of its own
 
     def keep_within(self, key: str, kept: StoredResult) -> None:
+        """Store a result in the caller's open transaction. May raise `KeyAlreadyUsed`."""
         try:
             self._db.execute(self._insert, (key, _encode(kept)))
         except sqlite3.IntegrityError:
@@ -124,10 +125,10 @@ class IdempotencyGuard:
     """Runs each key's effect at most once, as far as the store can guarantee that.
 
     Args:
-        within: Stores a result inside the effect's transaction, such as `SqlStore.keep_within`. If None, the result
-            is stored with `store.keep` after the effect.
-        locks: Whether to reject a request while another one with the same key is in progress.
-        compares: Returns whether fingerprints are currently compared.
+        store_in_transaction: Stores a result inside the effect's transaction, such as `SqlStore.keep_in_transaction`.
+            If None, the result is stored with `store.keep` after the effect.
+        locks_keys: Whether to reject a request while another one with the same key is in progress.
+        compares_fingerprints: Returns whether fingerprints are currently compared.
         ttl_ms: How long a stored result stays valid.
         retry_after_ms: The retry delay to send with a 409 response.
     """
@@ -144,8 +145,8 @@ class IdempotencyGuard:
     ) -> None:
         self._store = store
         self._store_in_transaction = within
-        self._locks = locks
-        self._compares = compares
+        self._locks_keys = locks
+        self._compares_fingerprints = compares
         self._ttl_ns = ttl_ms * 1e6
         self._retry_after_ms = retry_after_ms
         self._keys_in_progress: set[str] = set()
@@ -161,7 +162,7 @@ class IdempotencyGuard:
         Return `(outcome, (status, body))`. The outcome is "done", "replayed" (the body gains `replayed: True`), "busy"
         (409) or "mismatch" (422).
         """
-        if self._locks:
+        if self._locks_keys:
             if key in self._keys_in_progress:
                 return "busy", (CONFLICT, {"retry_after_ms": self._retry_after_ms})
             self._keys_in_progress.add(key)
@@ -195,6 +196,6 @@ class IdempotencyGuard:
         return "done", response
 
     def _replay_or_mismatch(self, stored: StoredResult, request_fingerprint: str) -> tuple[ServeOutcome, StatusAndBody]:
-        if self._compares() and stored.fingerprint != request_fingerprint:
+        if self._compares_fingerprints() and stored.fingerprint != request_fingerprint:
             return "mismatch", (MISMATCH, {"why": "this idempotency key was already used for a different request"})
         return "replayed", (stored.status, {**stored.body, "replayed": True})

@@ -22,9 +22,9 @@ async def open_kv(
     Args:
         timeout_ms: Total time allowed per operation, including leader elections.
         attempt_ms: How long a read waits for one server of the built-in group before trying the next.
-        first: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening does not
-            wait for a quorum.
-        known: Restricts the client to the first `known` servers; 0 means all.
+        first_server: The 1-based number of the server to try first, or 0 for no preference. If it is set, opening
+            does not wait for a quorum.
+        known_servers: Restricts the client to this many servers, starting from the first; 0 means all.
 
     Raises:
         EnvironmentFailed: An etcd backend is unreachable.

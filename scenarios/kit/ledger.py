@@ -1,4 +1,6 @@
-"""A durable, hash-chained, append-only log of the effects that a protected resource performed.
+"""The ledger: a durable, hash-chained, append-only log of a service's side effects, such as charges.
+
+The incident's oracle reads the ledgers after the run to find violations.
 
 Invariants:
 - `append` returns only after its record is on disk. Await it before acknowledging the effect.
@@ -31,7 +33,7 @@ class Ledger:
     def open(cls, path: Path, tasks: asyncio.TaskGroup) -> Ledger:
         """Open or create the ledger at `path`, usually `process.ledger_path`, and start its writer in `tasks`."""
         ledger = cls(path)
-        tasks.create_task(ledger._write_groups())
+        tasks.create_task(ledger._run_group_commits())
         return ledger
 
     @property
@@ -55,7 +57,7 @@ class Ledger:
         self._lines_waiting.set()
         await durable
 
-    async def _write_groups(self) -> None:
+    async def _run_group_commits(self) -> None:
         while True:
             await self._lines_waiting.wait()
             self._lines_waiting.clear()

@@ -25,7 +25,7 @@ SCHEMA = (
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """A pending ledger record with the fields in `line`.
+    """A ledger record that has yet to be appended. `line` holds its fields.
 
     `row` is its ID in the `entries` table, or 0 if the database was not changed and there is nothing to recover.
     """
@@ -40,7 +40,7 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 def insert_entry(db: sqlite3.Connection, kind: str, line: dict[str, Any], about: str | None = None) -> Entry:
-    """Insert an entry; call this inside the effect's transaction. `about` is an optional lookup key."""
+    """Insert an entry; call this inside the effect's transaction. `lookup_key` is an optional lookup key."""
     values = (kind, about, msgspec.json.encode(line))
     return Entry(
         kind, line, db.execute("INSERT INTO entries (kind, about, line) VALUES (?, ?, ?)", values).lastrowid or 0

@@ -53,6 +53,7 @@ async def open_payd(process: Process) -> Payd:
 
 
 async def _idempotency_guard(process: Process, db: sqlite3.Connection) -> IdempotencyGuard | None:
+    """Build the guard from the process arguments. Return None if the service does not support idempotency keys."""
     args = process.args
     if "remembers" not in args:
         return None

@@ -1,6 +1,7 @@
 """The runtime of an incident process: its control connection to the runner, its records and its failpoints.
 
-A process module defines `async def main(process: Process)`, which `run` imports and awaits.
+A process module defines `async def main(process: Process)`, which `run` imports and awaits. The runner is the process
+that orchestrates the run. A process's trace is the file of events that it reports about itself.
 
 Invariants:
 - A trace event is written to its file before the runner is notified.
@@ -60,7 +61,7 @@ def run(payload: bytes) -> None:
         runner.run(_run_process(start))
 
 
-class _RunOver(Exception):
+class _RunEnded(Exception):
     """Raised in the process's task group to cancel all of its tasks when the run ends."""
 
 
@@ -72,10 +73,10 @@ async def _run_process(start: Start) -> None:
         async with asyncio.TaskGroup() as tasks:
             process = Process(start, connection, tasks)
             connection.serve(process)
-            tasks.create_task(_raise_when_over(connection))
+            tasks.create_task(_raise_when_run_ends(connection))
             await app.main(process)
             process.say(Done(start.name))
-    except* _RunOver:
+    except* _RunEnded:
         pass
     except* Exception as failures:  # noqa: BLE001 - logged, and the process exits as crashed
         traceback.print_exception(failures)
@@ -91,9 +92,9 @@ def _innermost_error_text(failure: BaseException) -> str:
     return text if isinstance(failure, FaultlineError) else f"{type(failure).__name__}: {text}"
 
 
-async def _raise_when_over(connection: _Connection) -> None:
-    await connection.over.wait()
-    raise _RunOver
+async def _raise_when_run_ends(connection: _Connection) -> None:
+    await connection.run_ended.wait()
+    raise _RunEnded
 
 
 class Process:
@@ -106,9 +107,9 @@ class Process:
         tasks: The task group for background tasks. An exception in any of them crashes the process.
         backends: Server URLs by backend name.
         key_prefix: The prefix for all keys and topics, which separates runs that share a server.
-        obey_route: The handler for new proxy rules from the runner.
-        obey_keyboard: The handler for text from the `type` command.
-        work: The run's working directory, for databases and sockets.
+        on_link_rules: The handler for new proxy rules from the runner.
+        on_typed_text: The handler for text from the `type` command.
+        work_dir: The run's working directory, for databases and sockets.
     """
 
     def __init__(self, start: Start, connection: _Connection, tasks: asyncio.TaskGroup) -> None:
@@ -137,9 +138,9 @@ class Process:
         return History(self.name, self._records / "history" / f"{self.name}.jsonl")
 
     def toggle(self, name: str, otherwise: str | None = None) -> str:
-        """Return the current value of a setting. Read it on each use: a setting with `hot = true` can change.
+        """Return the current value of a setting. Read it on each use, because a live setting can change.
 
-        If the incident has no such setting, return `otherwise`, or raise `KeyError` if that is None.
+        If the incident has no such setting, return `default`, or raise `KeyError` if that is None.
         """
         return self._settings[name] if otherwise is None else self._settings.get(name, otherwise)
 
@@ -202,21 +203,21 @@ class _Connection(FramedConnection[RunnerMessage]):
     def __init__(self) -> None:
         super().__init__(RUNNER_CODEC)
         self.go = asyncio.Event()
-        self.over = asyncio.Event()
+        self.run_ended = asyncio.Event()
         self._process: Process | None = None
 
     def serve(self, process: Process) -> None:
         self._process = process
 
     def ended(self) -> None:
-        self.over.set()
+        self.run_ended.set()
 
     def received(self, message: RunnerMessage) -> None:
         match message:
             case Go():
                 self.go.set()
             case Finish():
-                self.over.set()
+                self.run_ended.set()
             case Set(toggle=toggle, value=value) if self._process is not None:
                 self._process.turn(toggle, value)
             case Skew(skew_ms=skew_ms) if self._process is not None:

@@ -35,11 +35,10 @@ from scenarios.kit.process import Process
 from scenarios.kit.proxy_callers import identify_caller
 from scenarios.kit.proxy_queue import DelayQueue
 from scenarios.kit.proxy_responses import InFlightCalls, ResponseFaults
-from scenarios.process_messages import Caught as CaughtWord
-from scenarios.process_messages import Route, Routed
+from scenarios.process_messages import Caught, Route, Routed
 
 CONNECTIONS_MAX = 256
-_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN
+_LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER with a zero timeout: close sends RST instead of FIN
 
 
 async def main(process: Process) -> None:
@@ -61,7 +60,7 @@ class Proxy:
         self.process = process
         self.calls: bool = args["calls"]
         self.callers: dict[str, str] = args.get("callers", {})
-        self.answer_faults = ResponseFaults()
+        self.response_faults = ResponseFaults()
         self._rules: dict[Pair, LinkRule] = {}
         self._connections: set[_Connection] = set()
         self._server: asyncio.Server | None = None
@@ -81,27 +80,27 @@ class Proxy:
             connection.reset()
 
     def _accept(self) -> asyncio.Protocol:
-        return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).near
+        return _UnidentifiedConnection(self) if self.callers else _Connection(self, self.process.args["src"]).client_end
 
-    async def dial(self, far: asyncio.Protocol) -> None:
-        """Connect the protocol `far` to the target. Raise `OSError` on failure."""
+    async def dial(self, target_end: asyncio.Protocol) -> None:
+        """Connect the protocol `target_end` to the target. Raise `OSError` on failure."""
         loop = asyncio.get_running_loop()
         target = self.process.args["target"]
         if "/" in target:
-            await loop.create_unix_connection(lambda: far, target)
+            await loop.create_unix_connection(lambda: target_end, target)
         else:
             host, _, port = target.rpartition(":")
-            await loop.create_connection(lambda: far, host or "127.0.0.1", int(port))
+            await loop.create_connection(lambda: target_end, host or "127.0.0.1", int(port))
 
     # ---- rules --------------------------------------------------------------------------------------------------
 
     def apply_route(self, route: Route) -> None:
         """Replace the fault rules, apply them to open connections, and acknowledge the new version to the runner."""
-        resets_before = {connection: self._resets(connection.caller) for connection in self._connections}
+        resets_before = {connection: self._reset_count(connection.caller) for connection in self._connections}
         self._rules = {(rule.fault.source, rule.fault.target): rule for rule in route.rules}
-        self.answer_faults.set_faults(fault for rule in route.rules for fault in rule.answers)
+        self.response_faults.set_faults(fault for rule in route.rules for fault in rule.answers)
         for connection, resets in resets_before.items():
-            if self._resets(connection.caller) > resets:
+            if self._reset_count(connection.caller) > resets:
                 connection.reset()
             else:
                 connection.apply_rules()
@@ -115,7 +114,7 @@ class Proxy:
         )
         return forward, backward
 
-    def _resets(self, caller: str) -> int:
+    def _reset_count(self, caller: str) -> int:
         return sum(rule.resets for rule in self._rules_both_ways(caller))
 
     def should_reject(self, caller: str) -> bool:
@@ -128,11 +127,11 @@ class Proxy:
     def faults(self, caller: str) -> tuple[LinkFault, LinkFault]:
         """Return the forward and return faults of the caller's link, combined with the healthy link's latency."""
         forward, backward = (
-            compose_links(self._healthy(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
+            compose_links(self._base_latency(rule.fault), rule.fault) for rule in self._rules_both_ways(caller)
         )
         return forward, backward
 
-    def _healthy(self, direction: LinkFault) -> LinkFault:
+    def _base_latency(self, direction: LinkFault) -> LinkFault:
         args = self.process.args
         delay_us, jitter_us = (round(args[name] * 1_000) for name in ("delay_ms", "jitter_ms"))
         return LinkFault(direction.source, direction.target, delay_us=delay_us, jitter_us=jitter_us)
@@ -169,25 +168,25 @@ class _UnidentifiedConnection(asyncio.Protocol):
         if not caller:  # already disconnected, or not a member of the group
             transport.abort()
         elif not transport.is_closing():
-            near = _Connection(self._proxy, caller).near
-            transport.set_protocol(near)
-            near.connection_made(transport)
+            client_end = _Connection(self._proxy, caller).client_end
+            transport.set_protocol(client_end)
+            client_end.connection_made(transport)
 
 
 class _Connection:
-    """A proxied connection: `near` is the socket to the client, and `far` the socket to the target."""
+    """A proxied connection: a socket to the client, a socket to the target, and a delay queue in each direction."""
 
     def __init__(self, proxy: Proxy, caller: str) -> None:
         self.proxy = proxy
         self.caller = caller
         forward, backward = (DelayQueue(proxy.process.rng, lossy=proxy.calls) for _ in range(2))
-        self._open_calls = InFlightCalls(proxy.answer_faults)
-        self.near = _ConnectionEnd(self, sends=forward, gets=backward)
-        self.far = _ConnectionEnd(self, sends=backward, gets=forward)
-        self._dialling = False
+        self._in_flight_calls = InFlightCalls(proxy.response_faults)
+        self.client_end = _ConnectionEnd(self, outgoing=forward, incoming=backward)
+        self.target_end = _ConnectionEnd(self, outgoing=backward, incoming=forward)
+        self._is_dialing = False
 
     def connected(self, end: _ConnectionEnd) -> None:
-        if end is self.near:
+        if end is self.client_end:
             if self.proxy.should_reject(self.caller):
                 self.reset()
                 return
@@ -197,24 +196,24 @@ class _Connection:
     def apply_rules(self) -> None:
         """Apply the current faults to both directions, and dial the target once the link allows it."""
         forward, backward = self.proxy.faults(self.caller)
-        self.near.sends.set_fault(forward)
-        self.far.sends.set_fault(backward)
+        self.client_end.outgoing.set_fault(forward)
+        self.target_end.outgoing.set_fault(backward)
         # A connection handshake needs both directions.
-        if not (forward.cut or backward.cut or self._dialling):
-            self._dialling = True
+        if not (forward.cut or backward.cut or self._is_dialing):
+            self._is_dialing = True
             self.proxy.process.tasks.create_task(self._dial())
         self.pump()
 
     def pump(self) -> None:
         """Flush due data in both directions, then resume reading wherever the queue has room."""
-        for end in (self.near, self.far):
+        for end in (self.client_end, self.target_end):
             end.flush()
-        for end in (self.near, self.far):
+        for end in (self.client_end, self.target_end):
             end.resume_reading_if_room()
 
     async def _dial(self) -> None:
         try:
-            await self.proxy.dial(self.far)
+            await self.proxy.dial(self.target_end)
         except OSError:
             self.reset()
 
@@ -223,15 +222,16 @@ class _Connection:
 
         Raise `ProtocolError` if the frame is malformed.
         """
-        if end is self.near:
-            self._open_calls.track(CALLS.decode_body(body))
+        if end is self.client_end:
+            self._in_flight_calls.track(CALLS.decode_body(body))
             return 0.0, True
-        claim = self._open_calls.pop_claim(ANSWERS.decode_body(body))
+        claim = self._in_flight_calls.pop_claim(ANSWERS.decode_body(body))
         if claim is None:
             return 0.0, True
         process = self.proxy.process
+        # "proxy.ate" is the stored event name for a dropped response.
         process.trace("proxy.held" if claim.fault.hold_ms else "proxy.ate", field=claim.fault.field, value=claim.value)
-        process.say(CaughtWord(process.name, claim.fault.step, claim.value))
+        process.say(Caught(process.name, claim.fault.step, claim.value))
         return claim.fault.hold_ms or 0.0, claim.fault.hold_ms is not None
 
     def reject_malformed(self) -> None:
@@ -240,23 +240,23 @@ class _Connection:
 
     def lost(self, end: _ConnectionEnd) -> None:
         """Handle the loss of one socket. The other one closes after its queued data has been delivered."""
-        end.sends.end()
+        end.outgoing.end()
         self.pump()
-        if not (self.near.open or self.far.open):
+        if not (self.client_end.open or self.target_end.open):
             self.proxy.closed(self)
 
     def reset(self) -> None:
-        self.near.abort()
-        self.far.abort()
+        self.client_end.abort()
+        self.target_end.abort()
         self.proxy.closed(self)
 
 
 class _ConnectionEnd(asyncio.Protocol):
-    """One socket of a proxied connection. It queues received data in `sends`, and writes due data from `gets`."""
+    """One socket of a proxied connection. It queues received data in `outgoing`, and writes from `incoming`."""
 
-    def __init__(self, connection: _Connection, sends: DelayQueue, gets: DelayQueue) -> None:
-        self.sends = sends
-        self._incoming = gets
+    def __init__(self, connection: _Connection, outgoing: DelayQueue, incoming: DelayQueue) -> None:
+        self.outgoing = outgoing
+        self._incoming = incoming
         self._connection = connection
         self._frames = FrameSplitter()
         self._transport: asyncio.Transport | None = None
@@ -275,7 +275,7 @@ class _ConnectionEnd(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         if not self._connection.proxy.calls:
-            self.sends.put(data, now_us())
+            self.outgoing.put(data, now_us())
         else:
             try:
                 for body in self._frames.feed(data):
@@ -291,10 +291,10 @@ class _ConnectionEnd(asyncio.Protocol):
         if hold_ms:
             asyncio.get_running_loop().call_later(hold_ms / 1_000, self._send_held_frame, frame)
         elif should_forward:
-            self.sends.put(frame, now_us())
+            self.outgoing.put(frame, now_us())
 
     def _send_held_frame(self, frame: bytes) -> None:
-        self.sends.put(frame, now_us())
+        self.outgoing.put(frame, now_us())
         self._connection.pump()
 
     def flush(self) -> None:
@@ -315,7 +315,7 @@ class _ConnectionEnd(asyncio.Protocol):
         """Read only while the queue has room and the direction is not partitioned. A partition hides even EOF."""
         if self._transport is None or not self.open:
             return
-        if self.sends.cut or self.sends.full:
+        if self.outgoing.cut or self.outgoing.full:
             self._transport.pause_reading()
         else:
             self._transport.resume_reading()
@@ -332,7 +332,7 @@ class _ConnectionEnd(asyncio.Protocol):
         if self._transport is not None and self.open:
             sock = self._transport.get_extra_info("socket")
             if sock.family != socket.AF_UNIX:
-                set_connection_option(sock, socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+                set_connection_option(sock, socket.SOL_SOCKET, socket.SO_LINGER, _LINGER_RESET)
             self._transport.abort()
 
     def connection_lost(self, exc: Exception | None) -> None:

@@ -1,4 +1,4 @@
-"""Identifies the local process at the other end of a TCP connection.
+"""Identifies the local process at the other end of a TCP connection, so that a proxy can apply per-link faults.
 
 An etcd member advertises one address to all its peers, and not every peer request names its sender. Only the kernel
 can attribute every connection.

@@ -37,6 +37,7 @@ class DelayQueue:
         self._fault = msgspec.structs.replace(fault, cut=False, loss=fault.loss if self._lossy else 0.0)
 
     def put(self, chunk: bytes, now_us: Micros) -> None:
+        """Queue a chunk with the link's current delay. A lossy queue may drop it instead."""
         for delay_us in decide(self._fault, len(chunk), self._rng).delays_us:
             self._last_due_us = max(self._last_due_us, now_us + delay_us)
             self._waiting.append((self._last_due_us, chunk))

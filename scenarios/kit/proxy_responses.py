@@ -1,5 +1,7 @@
 """Selects the RPC responses that a proxy drops or delays, by matching requests and tracking their IDs. Does no I/O.
 
+A fault claims a request when the request matches it. The proxy then drops or delays that request's response.
+
 Invariants:
 - The request is always forwarded and takes effect, whatever happens to its response.
 - A fault affects a limited number of requests (`hits`), which it claims in arrival order. A hit is reported only when

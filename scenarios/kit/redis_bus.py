@@ -28,7 +28,7 @@ class StreamBus(_RedisBus):
     def __init__(self, url: str, prefix: str, name: str, *, acks_itself: bool) -> None:
         super().__init__(url, prefix)
         self._name = name
-        self._acks_itself = acks_itself
+        self._auto_ack = acks_itself
         self._streams: tuple[str, ...] = ()
         self._waiting: deque[Entry] = deque()
 
@@ -43,15 +43,13 @@ class StreamBus(_RedisBus):
 
     async def next(self) -> Delivery:
         while not self._waiting:
-            self._waiting += await self._client.read(
-                self._streams, self._name, self._name, acknowledged=self._acks_itself
-            )
+            self._waiting += await self._client.read(self._streams, self._name, self._name, acknowledged=self._auto_ack)
         entry = self._waiting.popleft()
         stream, number, body = entry
         return Delivery(stream.removeprefix(self._prefix), decode(body), number, entry)
 
     async def ack(self, delivery: Delivery) -> None:
-        if not self._acks_itself:
+        if not self._auto_ack:
             stream, number, _ = delivery.handle
             await self._client.acknowledge(stream, self._name, number)
 

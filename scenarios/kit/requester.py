@@ -8,7 +8,7 @@ Process arguments:
     in_turn: An intent field. Intents with the same value form a sequence and are sent one at a time.
     at_once: How many sequences run concurrently.
     timeout_ms: The timeout per attempt.
-    retries: A number, "off" (0) or "on" (`UNTIL_CONFIRMED`).
+    retries: A number, "off" (0) or "on" (`RETRIES_WHEN_ON`).
     backoff_ms: The delay before the first retry. It doubles up to `BACKOFF_DOUBLINGS` times, with 10% jitter.
     linger_ms: Optional time to stay connected after the last response, for late responses.
 
@@ -27,10 +27,10 @@ from scenarios.kit.calls import CONFLICT, OK, Answer, Caller, OutcomeUnknown, Un
 from scenarios.kit.keys import RULES
 from scenarios.kit.process import Process
 
-UNTIL_CONFIRMED = 30
+RETRIES_WHEN_ON = 30
 ATTEMPTS_MAX = 200  # per intent, including attempts that found the server down or busy
 BACKOFF_DOUBLINGS = 3
-_RETRIES = {"off": 0, "on": UNTIL_CONFIRMED}
+_RETRIES = {"off": 0, "on": RETRIES_WHEN_ON}
 
 
 async def main(process: Process) -> None:
@@ -65,10 +65,10 @@ class Requester:
     async def _submit_sequences(self, waiting: Any) -> None:
         for sequence in waiting:
             for intent in sequence:
-                outcome = await self._settle_intent(intent)
+                outcome = await self._submit_intent(intent)
                 self._process.trace("intent.settled", intent=intent["id"], outcome=outcome)
 
-    async def _settle_intent(self, intent: dict[str, Any]) -> str:
+    async def _submit_intent(self, intent: dict[str, Any]) -> str:
         """Submit one intent with retries. Return "ok", "refused", or "unknown" if the retries run out."""
         key = self._key_rule(intent)
         unknown_outcomes = 0

@@ -1,4 +1,4 @@
-"""An incident's client for the replicated ring store, with client-side write timestamps.
+"""An incident's client for the ring store (the built-in Cassandra-style database), with client-side write timestamps.
 
 An unacknowledged write may have reached any replica, so retry it with the same timestamp. That is idempotent, whereas
 a new timestamp would overwrite what other clients have written since.
@@ -27,7 +27,7 @@ class Store:
 
     Args:
         clock: The timestamp scheme, as in `cluster.core.ringstore.timestamps`. The default is the wall clock.
-        factor: The replication factor that `owner` assumes.
+        replication_factor: The replication factor that `primary_replica` assumes.
     """
 
     def __init__(self, process: Process, backend: str, clock: str = WALL, factor: int = 3) -> None:
@@ -59,7 +59,7 @@ class Store:
         Args:
             values: The new value of each column; None deletes the column.
             level: A consistency level from `cluster.core.ringstore.consistency`.
-            over: For each column, the timestamp of the cell that was read before this write.
+            read_timestamps: For each column, the timestamp of the cell that was read before this write.
         """
         write = Write(key, dict(values), level, stamp, dict(over or {}))
         return await self._client.request(node, write, round(timeout_ms * MS))
@@ -91,7 +91,7 @@ class Store:
         return self._placement.of(key).natural[0]
 
     def forget_ring(self) -> None:
-        """Discard the cached ring, so that `owner` fetches it again."""
+        """Discard the cached ring, so that `primary_replica` fetches it again."""
         self._placement = None
 
     async def back_off(self) -> None:

@@ -1,4 +1,8 @@
-"""Maps the labels of oracle conditions to and from their released JSON keys, using `coverage_labels.toml`."""
+"""Maps the labels of oracle conditions to and from their released JSON keys, using `coverage_labels.toml`.
+
+An oracle reports conditions, such as "the network was partitioned", that a run must meet to pass. A label is the text
+that users see. Its key in a verdict's JSON keeps the wording of the first release, so that scripts keep working.
+"""
 
 from __future__ import annotations
 

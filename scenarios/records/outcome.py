@@ -30,9 +30,8 @@ class Evidence(msgspec.Struct, frozen=True):
 
     Attributes:
         records: The locations of the records that show it, such as `ledger/payd.jsonl:12`.
-        subjects: The identifiers that it concerns, the most specific first. The first that names a row of the
-            incident's table keeps that row on screen. For verdicts and oracles that predate this field, they are
-            taken from the start of `text`.
+        subjects: The identifiers that it concerns, such as an order ID, the most specific first. The dashboard keeps
+            the table row of the first matching one visible. If omitted, they are parsed from the start of `text`.
     """
 
     rule: str
@@ -66,8 +65,8 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
         at_ms: The time since the run started.
         how: A description, such as "SIGKILL from outside".
         exit_code: None if a signal ended the process.
-        last_words: The last lines of its output.
-        by_itself: No other process ended it.
+        last_output: The last lines of its output.
+        by_itself: Whether it exited on its own, rather than by a signal from another process.
     """
 
     process: str
@@ -85,7 +84,7 @@ class UnexpectedExit(msgspec.Struct, frozen=True):
 
 
 class AlertFired(msgspec.Struct, frozen=True):
-    """An alert that fired. `at_s` counts from the start of the workload, and `says` is its message."""
+    """An alert that fired. `at_s` counts from the start of the workload."""
 
     name: str
     at_s: float
@@ -97,11 +96,11 @@ class Outcome(msgspec.Struct, frozen=True):
     """The result of a run.
 
     Attributes:
-        toggles: The settings at the start of the run.
+        settings: The settings at the start of the run.
         coverage: Whether each of the oracle's conditions was met, by stored key.
-        why: The reason for an ERROR verdict; otherwise empty.
-        by_hand: The user's manual actions during the run.
-        unwritten: Why `verdict.json` could not be written. The verdict is valid, but cannot be verified later.
+        error: The reason for an ERROR verdict; otherwise empty.
+        manual_action_log: The user's manual actions during the run.
+        write_error: Why `verdict.json` could not be written. The verdict is valid, but cannot be verified later.
     """
 
     slug: str

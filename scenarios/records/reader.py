@@ -6,10 +6,10 @@
     faults.jsonl       the injected faults
     supervisor.jsonl   process starts, stops and exits, as observed by their parent
     phases.jsonl       the phases of the run
-    ledger/            writes to the protected resources, hash-chained
+    ledger/            the side effects that services performed, hash-chained
     history/           client requests and responses
     trace/             events that processes report; used for coverage and display, never for violations
-    log/               output for people
+    log/               the standard output and error of each process
 
 Invariants:
 - An undecodable record or a broken hash chain raises `RecordsBroken` with the file and line.
@@ -33,7 +33,7 @@ from scenarios.records.outcome import Evidence
 from scenarios.records.version import check_version
 
 # (phase, is a delay) of the log lines that show a fault took effect. A failpoint delay logs only hits.
-_DONE = (("landed", False), ("hit", True))
+_IN_EFFECT = (("landed", False), ("hit", True))
 HAND = "hand"  # the trigger (`on`) of a manually injected fault
 KILLED = -9  # the exit status after SIGKILL
 IN_PROGRESS = 409  # the response status for "still in progress"; the client retries
@@ -76,15 +76,16 @@ class Line(msgspec.Struct, frozen=True):
 
 
 class Judgement(msgspec.Struct, frozen=True):
-    """An oracle's findings. The conditions map a label to whether it was met.
+    """An oracle's findings, from which the verdict is computed. Each set of conditions maps a label to True if met.
 
     Attributes:
-        violations: Only certain violations. Work that is merely unfinished is late, not wrong.
+        violations: Only definite violations. Work that is merely unfinished is late, not wrong.
         coverage: Conditions that show that the run exercised the failure. If one is unmet, the run is VACUOUS.
-        cured: Conditions that show that the fix acted, such as a cached response or a rejected write.
+        metrics: Numbers for the run's report.
+        fixed: Conditions that show that the fix took effect, such as a cached response or a rejected write.
         finished: Conditions that show that all work completed.
 
-    An unmet `cured` or `finished` condition turns PASS into VACUOUS, but does not excuse violations.
+    An unmet `fixed` or `finished` condition turns PASS into VACUOUS, but does not excuse violations.
     """
 
     violations: tuple[Evidence, ...]
@@ -105,8 +106,8 @@ class Asked(msgspec.Struct, frozen=True):
     """The outcome of each of a client's intents (logical operations), with the history line that shows it.
 
     Attributes:
-        told: Intents that succeeded.
-        refused: Intents that were definitively rejected.
+        succeeded: Intents that succeeded.
+        rejected: Intents that were definitively rejected.
         given_up: Intents that the client stopped retrying after too many timeouts; their outcome is unknown.
         unfinished: Intents that had none of these outcomes when the run ended.
     """
@@ -126,13 +127,14 @@ class Records:
     def params(self) -> Params:
         """Read the run's parameters. Raise `NewerFormat` if a newer release wrote the directory."""
         check_version(self._root)
-        return self._document("params.json", Params)
+        return self._read_json("params.json", Params)
 
     def truth(self) -> dict[str, Any]:
-        """Read the generated workload, which was written before the run started."""
-        return self._document("truth.json", dict[str, Any])
+        """Read the input that was generated from the seed before the run. Its key "workload" holds the workload."""
+        return self._read_json("truth.json", dict[str, Any])
 
     def faults(self) -> list[Line]:
+        """Return the lines of `faults.jsonl`, which `scenarios.faults.log` describes."""
         return list(self._lines("faults.jsonl"))
 
     def by_hand(self) -> tuple[str, ...]:
@@ -140,11 +142,13 @@ class Records:
         done = (
             line
             for line in self.faults()
-            if line["phase"] == "chosen" or (line["on"] == HAND and (line["phase"], line["do"] == "delay") in _DONE)
+            if line["phase"] == "chosen"
+            or (line["on"] == HAND and (line["phase"], line["do"] == "delay") in _IN_EFFECT)
         )
         return tuple(f"{line['do']} {line['target']}" for line in done)
 
     def supervisor(self) -> list[Line]:
+        """Return the starts, stops, continues and exits of all processes."""
         return list(self._lines("supervisor.jsonl"))
 
     def all_done(self) -> bool:
@@ -183,7 +187,7 @@ class Records:
             raise RecordsBroken(f"ledger/{name}.jsonl", "is missing")
         lines = []
         before = GENESIS
-        for number, (raw, line) in enumerate(self._raw(f"ledger/{name}.jsonl")):
+        for number, (raw, line) in enumerate(self._raw_lines(f"ledger/{name}.jsonl")):
             if line["seq"] != number or line["prev_sha"] != before:
                 raise RecordsBroken(line.where, "hash chain mismatch: this line or the previous one was modified")
             before = digest(raw)
@@ -241,20 +245,23 @@ class Records:
         return sum(at <= at_ns for at in self.births(process)) > sum(at <= at_ns for at in self.deaths(process))
 
     def last_words(self, process: str, which: int = 0) -> Line | None:
-        """Return a process's last trace event before its SIGKILL number `which` (from 0), or None if there is none."""
+        """Return a process's last trace event before a SIGKILL, or None. `kill_index` selects the kill, from 0."""
         deaths = self.deaths(process, killed=True)
         events = [line for line in self.trace(process) if len(deaths) > which and line["mono_ns"] < deaths[which]]
         return events[-1] if events else None
 
     def stranded(self, server: str, client: str, kind: str) -> list[Line]:
-        """Return the `kind` ledger lines that a server wrote last before an exit, and that got no client response."""
+        """Return the effects that a server recorded just before an exit, and whose responses never reached the client.
+
+        For each exit, only the last ledger line counts, and only if it is of this `kind`.
+        """
         ledger = self.ledger(server)
         unanswered = {line["index"] for line in self.history(client) if line["type"] == "info"}
         incarnations = ([line for line in ledger if line["mono_ns"] < died_ns] for died_ns in self.deaths(server))
         last = [max(incarnation, key=lambda line: line["seq"]) for incarnation in incarnations if incarnation]
         return [line for line in last if line["kind"] == kind and line["request"] in unanswered]
 
-    def _document(self, name: str, kind: type[T]) -> T:
+    def _read_json(self, name: str, kind: type[T]) -> T:
         try:
             return msgspec.json.decode(self._read(name), type=kind)
         except FileNotFoundError:
@@ -263,14 +270,14 @@ class Records:
             raise RecordsBroken(name, str(error)) from None
 
     def _lines(self, name: str) -> Iterator[Line]:
-        return (line for _, line in self._raw(name))
+        return (line for _, line in self._raw_lines(name))
 
-    def _raw(self, name: str) -> Iterator[tuple[bytes, Line]]:
+    def _raw_lines(self, name: str) -> Iterator[tuple[bytes, Line]]:
         content = self._read(name) if (self._root / name).exists() else b""
         if content and not content.endswith(b"\n"):
             raise RecordsBroken(name, "is truncated in the middle of a line")
         for number, raw in enumerate(content.splitlines(), 1):
-            yield raw, Line(f"{name}:{number}", _object(raw, f"{name}:{number}"))
+            yield raw, Line(f"{name}:{number}", _decode_record(raw, f"{name}:{number}"))
 
     def _read(self, name: str) -> bytes:
         """Read a file of the run. Raise `RecordsBroken` if it is not a regular file or exceeds a limit."""
@@ -285,10 +292,10 @@ class Records:
 
 
 def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> Asked:
-    """Classify each of the `wanted` intents by its outcome in the client's history.
+    """Classify each intent by its outcome in the client's history.
 
     An intent is one logical operation. The client retries it until it gets a response or has had more than
-    `silences_max` timeouts.
+    `timeouts_max` timeouts.
     """
     succeeded: dict[str, Line] = {}
     refused: dict[str, Line] = {}
@@ -318,15 +325,15 @@ def asked(wanted: Iterable[str], history: Iterable[Line], silences_max: int) -> 
 
 
 def read_from_ns(disks: Iterable[Line]) -> int:
-    """Return when the first disk dump (`kit/storedump.py`) was read. Later writes may be missing from the dumps."""
+    """Return when the earliest disk dump (`kit/storedump.py`) began. Later writes may be missing from the dumps."""
     return min((line.get("from_ns") or line["mono_ns"] for line in disks), default=0)
 
 
 def once_each(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
     """Return whether a service's ledger has each request that the gateways forwarded exactly once.
 
-    `sends` are the clients' history lines (`kit/traffic.py`). Any number of the requests in an unanswered pipeline
-    may have arrived.
+    `sends` are the clients' history lines (`kit/traffic.py`), and `arrivals` are the service's ledger lines. If a batch
+    of requests got no response, any number of them may have arrived.
     """
     sent = set[str]()
     confirmed = 0
@@ -348,7 +355,7 @@ def once_each(sends: Iterable[Line], arrivals: Iterable[Line]) -> bool:
 _decoder = msgspec.json.Decoder(dict[str, Any])
 
 
-def _object(raw: bytes, where: str) -> dict[str, Any]:
+def _decode_record(raw: bytes, where: str) -> dict[str, Any]:
     if len(raw) > LINE_BYTES_MAX:
         raise RecordsBroken(where, f"is longer than {LINE_BYTES_MAX} bytes")
     try:

@@ -1,7 +1,9 @@
 """Checks, before a run starts, that the servers given with `--backend` can support it.
 
-For external servers (`--backend NAME=URL`), a run can only disrupt the connections to them. A substitute program
-(`--backend kv=etcd`) supports nearly all faults, except the loss of single messages between its members.
+`--backend` replaces the servers that faultline would start, in one of two ways:
+- External servers (`--backend NAME=URL`) are already running. A run can only disrupt the connections to them.
+- A substitute program (`--backend kv=etcd`) is an installed server binary that the run starts itself. It supports
+  nearly all faults, except the loss of single messages between its members.
 
 A run with a fault that could never be injected, or with an unusable server, is rejected with the reason.
 """
@@ -73,6 +75,7 @@ def _servers_needed(backend: Backend) -> int:
 
 
 def _scale_for_leases(backend: Backend, settings: Mapping[str, str], scale: float, min_ttl_ms: int) -> float:
+    """Return the smallest time scale, at least `scale`, at which etcd grants the incident's lease TTL exactly."""
     requested_ms = lease_ms(options(backend, settings)) * scale
     return scale * max(1_000 * math.ceil(requested_ms / 1_000), min_ttl_ms) / requested_ms if requested_ms else scale
 
@@ -101,6 +104,10 @@ def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls
 
 
 def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: str, program: str) -> Iterator[str]:
+    """Yield each feature of the run that the servers of backend `name` lack, as the subject of "… requires …".
+
+    `program` is the substitute program, or "" for external servers.
+    """
     backend = spec.backend[name]
     if settings := [*backend.policy, *(timer for timer in backend.timers_ms if timer != "lease")]:
         yield f"{spec.slug} configures {', '.join(settings)}, which"
@@ -110,7 +117,7 @@ def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: s
     for i, fault in enumerate(spec.fault):
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in PEERS)
-        if not possible and _acts_within(fault, name, server_names(name, backend)):
+        if not possible and _targets_servers(fault, name, server_names(name, backend)):
             yield f"fault[{i}] of {spec.slug} ({fault.do})"
 
 
@@ -133,7 +140,7 @@ def why_unusable(spec: IncidentSpec, settings: Mapping[str, str], urls: Urls) ->
     return ""
 
 
-def _acts_within(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
+def _targets_servers(fault: Fault, name: str, servers: tuple[str, ...]) -> bool:
     """Return whether the fault targets one of the servers, or a link between two of them."""
 
     def members(word: str) -> tuple[str, ...]:

@@ -1,4 +1,7 @@
-"""Freezes and resumes a whole run. A manual run freezes at each planned fault and asks the operator what to inject.
+"""Freezes and resumes a whole incident run, and prompts the operator in a manual run.
+
+A manual run freezes when a fault of the spec is due, and asks the operator what to inject. That prompt is called a
+question here. A step is one fault of the run (`scenarios.faults.log`).
 
 Invariants:
 - The run's clock (`cluster.clock.lab_clock`) stops during a freeze. No lease, timeout or delay elapses, and the
@@ -26,7 +29,7 @@ from scenarios.run.processes import Processes
 from scenarios.run.servers import Servers
 from scenarios.watch.messages import AS_PLANNED, FREEZE, NO_FAULT, RESUME
 
-ANSWER_WITHIN_S = 600.0
+ANSWER_TIMEOUT_S = 600.0
 _NON_ANSWER_VERBS = ("set", "type", "heal", "resume")  # allowed during a question, and leave it open
 
 
@@ -36,7 +39,7 @@ class FreezeOptions(msgspec.Struct, frozen=True):
     Attributes:
         clock: The file that shares the run's clock between processes.
         answers: Predefined answers, in order. None to ask the operator.
-        by_hand: Whether to ask at each planned fault. Otherwise the run freezes only on request.
+        is_manual: Whether to ask at each planned fault. Otherwise the run freezes only on request.
     """
 
     clock: str
@@ -73,7 +76,7 @@ class RunFreezer:
         self._execute = execute
         self._record_phase = record_phase
         # A fault that moves from one process to the next is decided once: identity -> (target, whether it is injected).
-        self._decided_by_kind: dict[tuple[str, str, str], tuple[str, bool]] = {}
+        self._series_decisions: dict[tuple[str, str, str], tuple[str, bool]] = {}
         self._steps: list[tuple[Step, str]] = []  # the open question: each step and the process stopped at it, or ""
         self._frozen_since_ns = 0  # machine time at which the freeze began; 0 while running
         self._tasks: asyncio.TaskGroup
@@ -105,7 +108,7 @@ class RunFreezer:
         `process` is the process that stops itself at the steps' failpoint, if there is one.
         """
         first = not self._steps
-        decided = self._decided_by_kind.get(_fault_identity(steps[0]))
+        decided = self._series_decisions.get(_fault_identity(steps[0]))
         if decided is not None and not process and decided[0] != steps[0].fault.target:
             self._decide(steps, decided[1])
             return
@@ -153,7 +156,7 @@ class RunFreezer:
         )
         self._servers_stopped.clear()
         self._tasks.create_task(self._stop_servers())
-        self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_WITHIN_S, self._handle_answer_timeout)
+        self._answer_timeout = asyncio.get_running_loop().call_later(ANSWER_TIMEOUT_S, self._handle_answer_timeout)
 
     def _handle_answer_timeout(self) -> None:
         if self._freeze_requested:
@@ -178,7 +181,7 @@ class RunFreezer:
             return self._set_frozen(frozen=text == FREEZE)
         response = text
         for step, _ in self._steps:
-            self._decided_by_kind[_fault_identity(step)] = (step.fault.target, text == AS_PLANNED)
+            self._series_decisions[_fault_identity(step)] = (step.fault.target, text == AS_PLANNED)
         if text == AS_PLANNED:
             for step, process in self._steps:
                 self._decide((step,), True, process)

@@ -60,7 +60,7 @@ class RunEnvironment(msgspec.Struct, frozen=True):
     proxies: Proxies
 
 
-class _RunOver(Exception):
+class _RunEnded(Exception):
     """Raised in the task group's body to cancel its tasks at the end of the run."""
 
 
@@ -71,7 +71,7 @@ class Orchestrator:
         supervisor, faults, phases: The record files of the same names.
         failpoints: The failpoints that an operator may arm.
         freeze_options: Enables freezing. None for a run that cannot be frozen.
-        waits: Whether to hold the workload until a client sends `GO`.
+        waits_for_go: Whether to delay the workload until an attached client sends `GO`.
     """
 
     def __init__(
@@ -106,13 +106,21 @@ class Orchestrator:
         self._task: asyncio.Task[Any] | None = None
         self._state_changed = asyncio.Event()
         self._processes = Processes(
-            environment.work, environment.records / "log", supervisor, self._handle_message, self._report, self._fail
+            environment.work,
+            environment.records / "log",
+            supervisor,
+            self._handle_message,
+            self._receive_report,
+            self._fail,
         )
-        edges: tuple[LinkInjector, ...] = (*environment.proxies.edges(self._processes.send), *environment.servers.edges)
+        injectors: tuple[LinkInjector, ...] = (
+            *environment.proxies.injectors(self._processes.send),
+            *environment.servers.injectors,
+        )
         actuators = Actuators(
             self._processes.signal,
             self._restart,
-            edges,
+            injectors,
             self._resolve_target,
             lambda name, ms: self._processes.send(name, control.Skew(ms)),
             self._processes.send,
@@ -158,8 +166,8 @@ class Orchestrator:
                     # First, so that no fault or operator starts a task or process during the shutdown.
                     self._ending = True
                     self._timeline.close()
-                raise _RunOver
-        except* _RunOver:
+                raise _RunEnded
+        except* _RunEnded:
             pass
         except* EnvironmentFailed as failures:
             self._fail(str(failures.exceptions[0]))
@@ -170,7 +178,7 @@ class Orchestrator:
             clean = await self._processes.close()
             self._environment.servers.close()
         if self._failure == ZYGOTE_GONE:
-            return f"{ZYGOTE_GONE}: {self._processes.zygote_end}"
+            return f"{ZYGOTE_GONE}: {self._processes.zygote_exit_reason}"
         return self._failure or ("" if clean else "a process did not exit at the end of the run")
 
     @property
@@ -228,7 +236,7 @@ class Orchestrator:
         self._timeline.start()
         for name in sorted(self._started):
             self._processes.send(name, control.Go())
-        await self._until_done()
+        await self._wait_for_workload()
 
     def _arm(self, name: str) -> list[control.Arm]:
         """Send a process its failpoint faults, and return the messages sent."""
@@ -239,8 +247,8 @@ class Orchestrator:
 
     async def _open_servers(self, tasks: asyncio.TaskGroup) -> None:
         servers = self._environment.servers
-        for edge in servers.edges:
-            edge.begin(tasks, self._edge_applied, self._fail)
+        for injector in servers.injectors:
+            injector.begin(tasks, self._on_rules_applied, self._fail)
         await servers.open()
         tasks.create_task(servers.watch())
         for name in servers.names:
@@ -292,8 +300,8 @@ class Orchestrator:
             self._start(next(proc for proc in self._spec.proc if proc.name == name))
         return True
 
-    def _edge_applied(self, edge: str, version: int) -> None:
-        self._timeline.applied(edge, version)
+    def _on_rules_applied(self, injector: str, version: int) -> None:
+        self._timeline.applied(injector, version)
         self._state_changed.set()
 
     # ---- operator commands ------------------------------------------------------------------------------------------
@@ -340,16 +348,16 @@ class Orchestrator:
 
     async def _wait_until_empty(self, pending: Callable[[], set[str]], problem: str) -> None:
         """Wait until `pending()` is empty. On timeout, fail the run with its names followed by `problem`."""
-        within_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
+        timeout_s = READY_DEADLINE_S * max(1.0, self._params.scale)  # election timeouts grow with the scale
         try:
-            async with asyncio.timeout(within_s):
+            async with asyncio.timeout(timeout_s):
                 while pending() and not self._failure:
                     self._state_changed.clear()
                     await self._state_changed.wait()
         except TimeoutError:
-            self._fail(f"{', '.join(sorted(pending()))} {problem} after {within_s:.0f} s")
+            self._fail(f"{', '.join(sorted(pending()))} {problem} after {timeout_s:.0f} s")
         if self._failure:
-            raise _RunOver
+            raise _RunEnded
 
     async def _wait_for_go(self) -> None:
         """Wait for `GO` if the run was asked to. There is no timeout: the presenter ends the run by detaching."""
@@ -363,9 +371,9 @@ class Orchestrator:
             self._state_changed.clear()
             await self._state_changed.wait()
         if self._failure:
-            raise _RunOver
+            raise _RunEnded
 
-    async def _until_done(self) -> None:
+    async def _wait_for_workload(self) -> None:
         """Wait until every started client is done and every timed fault has been injected.
 
         Reaching the run's duration is not a failure: the records show what was left undone.
@@ -424,7 +432,7 @@ class Orchestrator:
             if proc.start_on == f"trace:{event}@{name}" and proc.name not in self._started:
                 self._start(proc)
 
-    def _report(self, report: Report) -> None:
+    def _receive_report(self, report: Report) -> None:
         # A trace event sent before the process stopped or exited may be read in this same loop iteration. Handle it
         # first, because it may trigger the fault that explains this report.
         asyncio.get_running_loop().call_soon(self._handle_report, report)

@@ -1,11 +1,14 @@
 """The processes of one incident run: their control socket, their lifecycle records, and freezing them together.
 
+SIGSTOP has two uses here. A pause is a fault that stops one process, and is recorded. A freeze stops the whole run
+together with its clock, and is not recorded. The zygote is the parent of all processes and reports their state changes.
+
 Invariants:
-- A process's state comes from its parent's `waitpid`, and is written to `supervisor.jsonl` before it is acted on.
-  Stops and continues that belong to a freeze are not written.
+- A process's state comes from the zygote's `waitpid`. Except for the stops and continues of a freeze, each change is
+  written to `supervisor.jsonl` before `on_report` receives it.
 - `close` leaves no process behind, paused ones included. If the runner is killed, the zygote kills them instead.
-- A process that has announced that it will stop itself is not sent SIGSTOP. If that signal arrived first, the
-  process would stop itself again right after being resumed.
+- A process that is about to stop itself at a failpoint is not also sent SIGSTOP. If that signal arrived first, the
+  process would reach its failpoint after the freeze, and stop a second time.
 """
 
 from __future__ import annotations
@@ -29,8 +32,8 @@ from scenarios.lines import LineFile, now_ns
 from scenarios.process_messages import PROCESS_CODEC, RUNNER_CODEC, Finish, Hello, ProcessMessage, RunnerMessage
 from scenarios.records.outcome import UnexpectedExit
 
-_GRACE_S = 1.0
-_ZYGOTE_S = 2.0
+_EXIT_GRACE_S = 1.0
+_ZYGOTE_EXIT_TIMEOUT_S = 2.0
 _LAST_LINE_BYTES = 4_096
 
 
@@ -73,19 +76,21 @@ class Processes:
         self._may_stop_itself: set[str] = set()  # frozen just when it was about to stop itself
         self._all_stopped = asyncio.Event()
         self._all_stopped.set()
-        self.zygote_end = ""  # how the zygote exited; set by `close`
+        self.zygote_exit_reason = ""  # how the zygote exited; set by `close`
 
     @property
     def control_path(self) -> str:
         return str(self._work / "control.sock")
 
     async def open(self, zygote_pid: int, channel: socket.socket) -> None:
+        """Connect to the zygote, and start listening on the control socket."""
         children = ProcessOwner(zygote_pid, channel, self._work / "log" / "zygote.log")
-        await children.connect(self._report, lambda: self._on_lost(ZYGOTE_GONE))
+        await children.connect(self._receive_report, lambda: self._on_lost(ZYGOTE_GONE))
         self._children = children
         self._server = await asyncio.get_running_loop().create_unix_server(lambda: _Connection(self), self.control_path)
 
     def start(self, name: str, entry: str, payload: bytes) -> None:
+        """Ask the zygote to fork a process that calls `entry` ("module:function") with `payload`."""
         assert self._children is not None
         assert not self._closing
         self._children.spawn(name, entry, payload, self.log_path(name))
@@ -157,12 +162,12 @@ class Processes:
         """Wait until the kernel has confirmed that every frozen process has stopped or exited."""
         await self._all_stopped.wait()
 
-    def resume(self, held: Container[str]) -> None:
-        """End the freeze. Processes in `held` stay stopped, and are recorded as paused by a fault from now on."""
+    def resume(self, keep_paused: Container[str]) -> None:
+        """End the freeze. The processes in `keep_paused` stay stopped, and are recorded as paused from now on."""
         frozen = self._frozen
         self._frozen = set()
         for name in sorted(frozen):
-            if name in held:
+            if name in keep_paused:
                 self._record_report(Stopped(name, now_us()))
             else:
                 self._resuming.add(name)
@@ -180,20 +185,22 @@ class Processes:
                 self.send(name, Finish())
             else:
                 children.signal(name, signal.SIGTERM)
-        result = await children.shut_down(grace_s=_GRACE_S, zygote_s=_ZYGOTE_S)
+        result = await children.shut_down(grace_s=_EXIT_GRACE_S, zygote_s=_ZYGOTE_EXIT_TIMEOUT_S)
         if self._server is not None:
             self._server.close()
-        self.zygote_end = result.zygote.how
+        self.zygote_exit_reason = result.zygote.how
         return result.zygote.code == 0 and not result.survivors
 
     def register(self, name: str, connection: _Connection) -> None:
+        """Associate a control connection with the process that sent `Hello` on it."""
         self._connections[name] = connection
 
     def handle_message(self, name: str, message: ProcessMessage) -> None:
         self._may_stop_itself.discard(name)  # a process that sends again is past its failpoint
         self._on_message(message)
 
-    def _report(self, report: Report) -> None:
+    def _receive_report(self, report: Report) -> None:
+        """Handle a state change from the zygote, through the freeze filter if the run can be frozen."""
         if self._clock is None:
             self._record_report(report)
         else:
@@ -201,7 +208,7 @@ class Processes:
             asyncio.get_running_loop().call_soon(self._filter_report, report)
 
     def _filter_report(self, report: Report) -> None:
-        """Drop the reports that a freeze caused, and record the others in run time."""
+        """Drop the reports that a freeze caused. Record the others, with timestamps converted to the run's clock."""
         name = report.name
         if isinstance(report, Stopped | Exited):
             self._stopping.discard(name)

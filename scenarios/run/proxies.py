@@ -32,12 +32,12 @@ class Proxy(msgspec.Struct, frozen=True):
     """One proxy.
 
     Attributes:
-        one: The link that it serves.
+        link_proxy: The link that it serves.
         args: The arguments of its process.
         url: The URL that replaces the server's. Empty if the target is another incident process.
     """
 
-    one: LinkProxy
+    link_proxy: LinkProxy
     args: dict[str, Any]
     url: str = ""
 
@@ -46,7 +46,7 @@ class Proxies:
     """The proxies of a run, by name."""
 
     def __init__(self, proxies: Iterable[Proxy], groups: Groups) -> None:
-        self._proxies = {proxy.one.name: proxy for proxy in proxies}
+        self._proxies = {proxy.link_proxy.name: proxy for proxy in proxies}
         self._groups = groups
 
     @property
@@ -56,43 +56,46 @@ class Proxies:
     @property
     def groups(self) -> dict[str, tuple[str, ...]]:
         """The server names of each proxied backend. An external backend may have more or fewer than the spec."""
-        proxied = {proxy.one.backend for proxy in self._proxies.values()}
+        proxied = {proxy.link_proxy.backend for proxy in self._proxies.values()}
         return {name: servers for name, servers in self._groups.items() if name in proxied}
 
     @property
     def streams(self) -> frozenset[Pair]:
         """The links that carry byte streams rather than the kit's RPCs."""
         return frozenset(
-            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.one.pairs
+            pair for proxy in self._proxies.values() if not proxy.args["calls"] for pair in proxy.link_proxy.pairs
         )
 
     @property
     def calls(self) -> frozenset[Pair]:
         """The (caller, callee) links that carry the kit's RPCs."""
-        return frozenset((proxy.one.src, proxy.one.dst) for proxy in self._proxies.values() if proxy.args["calls"])
+        return frozenset(
+            (proxy.link_proxy.src, proxy.link_proxy.dst) for proxy in self._proxies.values() if proxy.args["calls"]
+        )
 
     def args(self, name: str) -> dict[str, Any]:
         return self._proxies[name].args
 
     def routes(self, process: str) -> dict[str, str]:
         """Return the proxy socket through which `process` reaches each other process."""
-        own = (proxy for proxy in self._proxies.values() if proxy.one.src == process and not proxy.url)
-        return {proxy.one.dst: proxy.args["listen"] for proxy in own}
+        own = (proxy for proxy in self._proxies.values() if proxy.link_proxy.src == process and not proxy.url)
+        return {proxy.link_proxy.dst: proxy.args["listen"] for proxy in own}
 
     def urls(self, process: str, urls: Groups) -> dict[str, tuple[str, ...]]:
         """Return `urls` with the proxies substituted that `process` must use, including those to its own peers."""
         found = {name: list(given) for name, given in urls.items()}
         for proxy in self._proxies.values():
-            if process in (proxy.one.src, *proxy.one.among) and proxy.url:
-                found[proxy.one.backend][proxy.one.rank] = proxy.url
+            if process in (proxy.link_proxy.src, *proxy.link_proxy.among) and proxy.url:
+                found[proxy.link_proxy.backend][proxy.link_proxy.rank] = proxy.url
         return {name: tuple(given) for name, given in found.items()}
 
-    def edges(self, send: Callable[[str, RunnerMessage], None]) -> tuple[ProxyEdge, ...]:
-        return tuple(ProxyEdge(proxy.one, send) for proxy in self._proxies.values())
+    def injectors(self, send: Callable[[str, RunnerMessage], None]) -> tuple[ProxyInjector, ...]:
+        """Return a link injector for each proxy. `send` delivers a control message to a proxy process."""
+        return tuple(ProxyInjector(proxy.link_proxy, send) for proxy in self._proxies.values())
 
 
-class ProxyEdge:
-    """A `LinkInjector` that sends link fault rules to a proxy process, which confirms them with `Routed`."""
+class ProxyInjector:
+    """A `LinkInjector` that sends link fault rules to a proxy process, which confirms them with `RulesApplied`."""
 
     def __init__(self, link_proxy: LinkProxy, send: Callable[[str, RunnerMessage], None]) -> None:
         self.name = link_proxy.name
@@ -128,19 +131,22 @@ def prepare(
                 f"{backend}: this incident has a link to {link.dst}, "
                 f"but the backend has only {len(urls[backend])} server(s)"
             )
-    ends = (
+    link_proxies = (
         *plan_proxies(wanted, servers),
         *(link_proxy for name in peers for link_proxy in proxies_between_members(name, servers[name])),
     )
-    to_servers = [link_proxy for link_proxy in ends if link_proxy.backend]
+    to_servers = [link_proxy for link_proxy in link_proxies if link_proxy.backend]
     allocated = ports.allocate(len(to_servers)) if to_servers else None
     if allocated is not None:
         stack.callback(allocated.close)
-    ports_of = dict(
+    port_by_proxy = dict(
         zip((link_proxy.name for link_proxy in to_servers), allocated.ports if allocated else (), strict=True)
     )
     return Proxies(
-        (_build_proxy(link_proxy, ports_of, peers if link_proxy.among else urls, params, work) for link_proxy in ends),
+        (
+            _build_proxy(link_proxy, port_by_proxy, peers if link_proxy.among else urls, params, work)
+            for link_proxy in link_proxies
+        ),
         servers,
     )
 
@@ -150,7 +156,10 @@ def _server_names(name: str, servers: tuple[str, ...], urls: tuple[str, ...]) ->
     return servers if len(servers) == len(urls) else tuple(f"{name}{i}" for i in range(1, len(urls) + 1))
 
 
-def _build_proxy(link_proxy: LinkProxy, ports_of: Mapping[str, int], urls: Groups, params: Params, work: Path) -> Proxy:
+def _build_proxy(
+    link_proxy: LinkProxy, port_by_proxy: Mapping[str, int], urls: Groups, params: Params, work: Path
+) -> Proxy:
+    """Build a proxy's process arguments: for RPC between two processes, or for a byte stream to a server."""
     delay_ms, jitter_ms = (
         duration_ms(duration, params.toggles, params.scale)
         for duration in (link_proxy.link.delay_ms, link_proxy.link.jitter_ms)
@@ -166,7 +175,7 @@ def _build_proxy(link_proxy: LinkProxy, ports_of: Mapping[str, int], urls: Group
                 "target": str(work / f"{link_proxy.dst}.sock"),
             },
         )
-    port = ports_of[link_proxy.name]
+    port = port_by_proxy[link_proxy.name]
     target = urlsplit(urls[link_proxy.backend][link_proxy.rank])
     if target.port is None or target.scheme in {form.secure for form in (ETCD, REDIS, MQTT)}:
         # The proxy's address would not match the TLS certificate. Do not quote the URL: it may contain a password.

@@ -15,10 +15,12 @@ from scenarios.faults.log import Later
 
 
 class ServerRestarts:
-    """Schedules restarts. `waits_ms` holds each server's delays, and `restart` starts a server that is not running."""
+    """Schedules restarts. `delays_ms` holds each server's delays, and `restart` starts a server that is not running."""
 
-    def __init__(self, waits_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later) -> None:
-        self._waits_ms = waits_ms
+    def __init__(
+        self, delays_ms: Mapping[str, tuple[float, ...]], restart: Callable[[str], bool], later: Later
+    ) -> None:
+        self._delays_ms = delays_ms
         self._restart = restart
         self._call_later = later
         self._consecutive_exits: Counter[str] = Counter()
@@ -26,7 +28,7 @@ class ServerRestarts:
 
     def schedule_restart(self, name: str) -> bool:
         """Schedule a restart after a server exited by itself. Return False if the server has no restart policy."""
-        delays_ms = self._waits_ms.get(name)
+        delays_ms = self._delays_ms.get(name)
         if not delays_ms:
             return False
         token = self._pending[name] = object()

@@ -52,26 +52,28 @@ from scenarios.watch.server import RunAttachServer
 SEED_MAX = 2**32 - 1
 _CHANGED_SUFFIX = "-changed"
 # The needs of the smallest incident. A server that needs more open files reports that itself.
-_FILES = 64
-_PROCESSES = 16
+_OPEN_FILES_MIN = 64
+_PROCESSES_MIN = 16
 
 
 class UiProcess(msgspec.Struct, frozen=True):
     """The UI process that started this run.
 
     Attributes:
-        line: A pipe from the UI process. The run ends when it is closed.
-        tell: Sends the startup response, which names the socket to attach to.
+        pipe_fd: A pipe from the UI process. The run ends when it is closed.
+        send_accepted: Sends the startup response, which names the socket to attach to.
     """
 
     line: int
     tell: Callable[[Accepted], None]
 
 
-Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]  # (why the run failed, unexpected exits)
+# Computes and stores the verdict, given why the run failed ("" if it did not) and the unexpected exits.
+Conclude = Callable[[str, tuple[UnexpectedExit, ...]], Outcome]
 
 
 def choose_seed(seed: int | None) -> int:
+    """Return `seed`, or a random seed if it is None."""
     return 1 + secrets.randbelow(0xFFFF) if seed is None else seed
 
 
@@ -82,7 +84,7 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
     """
     spec = incident.card
     rundir.require_utf8(runs)
-    check_limits(spec.slug, files=_FILES, processes=_PROCESSES)
+    check_limits(spec.slug, files=_OPEN_FILES_MIN, processes=_PROCESSES_MIN)
     settings = resolve_settings(spec, options.variant, options.settings)
     urls = check_urls(spec.backend, options.backends, spec.slug)
     check_external_servers(spec, settings, urls)
@@ -104,17 +106,17 @@ def run(incident: Incident, options: RunOptions, runs: Path, ui: UiProcess | Non
         began_s = time.monotonic()
 
         def conclude(failed: str, exits: tuple[UnexpectedExit, ...]) -> Outcome:
-            return _judge_and_seal(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
+            return _compute_and_store_verdict(incident, records, round(time.monotonic() - began_s, 3), failed, exits)
 
         processes = {proc.name for proc in spec.proc}
-        armable = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in processes)
-        return _run_processes(spec, params, workload, urls, records, conclude, ui, armable, options)
+        failpoints = tuple(name for name in failpoints_of(incident.card.fault) if name.partition("@")[2] in processes)
+        return _run_processes(spec, params, workload, urls, records, conclude, ui, failpoints, options)
 
 
-def _judge_and_seal(
+def _compute_and_store_verdict(
     incident: Incident, records: Path, duration_s: float, failed: str, exits: tuple[UnexpectedExit, ...]
 ) -> Outcome:
-    """Compute and store the verdict. Rename a run that an operator changed, so that it does not pass as its variant."""
+    """Compute and store the verdict. If an operator changed the run, add `-changed` to the name of its directory."""
     try:
         outcome = judge(incident, records, duration_s, failed, exits)
     except RecordsBroken as broken:  # even the parameters are unreadable, so the directory was removed from outside
@@ -152,7 +154,7 @@ def _run_processes(
     records: Path,
     conclude: Conclude,
     ui: UiProcess | None,
-    armable: tuple[str, ...],
+    failpoints: tuple[str, ...],
     options: RunOptions,
 ) -> Outcome:
     """Set up the working directory, servers, proxies and zygote, then run the event loop and return the outcome."""
@@ -191,12 +193,12 @@ def _run_processes(
             stack.callback(log.close)
         environment = RunEnvironment(records, work.path, servers, links)
         orchestrator = Orchestrator(
-            spec, params, workload, environment, logs[0], logs[1], logs[2], armable, freeze_options, waits=waits
+            spec, params, workload, environment, logs[0], logs[1], logs[2], failpoints, freeze_options, waits=waits
         )
         server = RunAttachServer(
             work.path,
             records,
-            describe_run(spec, params, records, workload, armable),
+            describe_run(spec, params, records, workload, failpoints),
             orchestrator.execute,
             orchestrator.freezer.frozen_ns,
         )

@@ -2,7 +2,7 @@
 
 Invariants:
 - A backend given by URL has no servers here. One given by a program name uses that program for its servers.
-- Servers are identified by process name. Only a server's `Group` knows its kind.
+- Servers are identified by process name. Everything specific to a kind of server is in its `Group`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ def check_urls(backends: Mapping[str, Backend], urls: Urls, slug: str) -> dict[s
                 if not any("://" in text for text in given)
             )
             raise UsageError(f"--backend {name}: {error}{programs}") from None
-        # etcd members tell a client about each other. For independent servers, the client needs every URL.
+        # A client discovers the other etcd members from any one. For independent servers, it needs every URL.
         if backend.kind != "etcd" and len(found[name]) != backend.count:
             expected = "one URL" if backend.count == 1 else f"{backend.count} comma-separated URLs"
             raise UsageError(f"--backend {name}: expected {expected}, not {len(found[name])}")
@@ -77,7 +77,7 @@ def preloads(backends: Mapping[str, Backend]) -> tuple[str, ...]:
     )
 
 
-class PeerLinks:
+class PeerLinkInjector:
     """A `LinkInjector` for the links within one server group, whose servers apply link faults themselves."""
 
     def __init__(self, name: str, group: Group, servers: tuple[str, ...]) -> None:
@@ -117,7 +117,7 @@ class Servers:
     Attributes:
         urls: The URLs of every backend, including external ones.
         peers: The peer addresses of groups that cannot inject link faults themselves and so need proxies.
-        edges: The link injectors of the groups that can inject link faults themselves.
+        injectors: The link injectors of the groups that can inject link faults themselves.
     """
 
     def __init__(
@@ -128,8 +128,8 @@ class Servers:
         self._options = {name: options(specs[name], settings) for name in groups}
         # The backend of each server.
         self._backends = {server: name for name in groups for server in server_names(name, specs[name])}
-        self.edges = tuple(
-            PeerLinks(name, group, self._servers_of(name))
+        self.injectors = tuple(
+            PeerLinkInjector(name, group, self._servers_of(name))
             for name, group in groups.items()
             if group.injects_link_faults
         )

@@ -1,7 +1,7 @@
 """Plans the runs of `faultline matrix` and formats their results.
 
 The matrix has the broken variant, one run per single changed setting, and the fixed variant. If the spec crosses two
-settings (`scenarios.card.matrix`), every combination of their values also runs, and is shown in a table.
+settings (`scenarios.spec.matrix`), every combination of their values also runs, and is shown in a table.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ Settings = tuple[str, ...]  # `SETTING=VALUE` on top of the broken variant
 
 
 class Row(msgspec.Struct, frozen=True):
-    """One run. `changed` is its name: the settings that differ from the broken variant."""
+    """The result of one run. Its name, `changed`, lists the settings that differ from the broken variant."""
 
     changed: str
     rules: dict[str, int]  # violations per rule, the most frequent first
@@ -50,8 +50,8 @@ class Table(msgspec.Struct, frozen=True):
 
     Attributes:
         rows, columns: The names of the two settings.
-        says: The caption.
-        star: The footnote for the starred cells.
+        caption: The caption.
+        footnote: The footnote for the starred cells.
     """
 
     rows: str
@@ -136,21 +136,21 @@ def _cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
 # ---- text output
 
 
-def format_matrix(rows: Sequence[Row], left_out: Mapping[str, str], table: Table | None) -> str:
-    """Format the results; `left_out` maps skipped runs to reasons.
+def format_matrix(rows: Sequence[Row], skipped: Mapping[str, str], table: Table | None) -> str:
+    """Format the results. `skipped` maps the name of each skipped run to the reason.
 
     Runs that change two settings appear only in the table, unless they were inconclusive.
     """
     table_only = {cell.changed for cell in table.cells if " " in cell.changed} if table is not None else set()
     listed = [row for row in rows if row.changed not in table_only or row.outcome.verdict in _INCONCLUSIVE]
-    width = max(map(len, (*(variant_name(row.changed) for row in listed), *left_out)))
+    width = max(map(len, (*(variant_name(row.changed) for row in listed), *skipped)))
     lines = ["Broken variant with one setting changed at a time:"]
     lines.append(f"{'run':<{width}} verdict violations")
     for row in listed:
         name = variant_name(row.changed)
         outcome = row.outcome
         lines += _wrap_hanging(f"{name:<{width}} {outcome.verdict:<7} {outcome.violations.count:>10}  ", _reason(row))
-    for settings, why in left_out.items():
+    for settings, why in skipped.items():
         lines += _wrap_hanging(f"{variant_name(settings):<{width}} ", f"skipped: {why}")
     return "\n".join(lines + (_table_lines(table) if table is not None else []))
 

@@ -1,4 +1,4 @@
-"""Evaluates metric expressions and alert rules over a run's records. `scenarios.card.alerts` defines the syntax.
+"""Evaluates metric expressions and alert rules over a run's records. `scenarios.spec.alerts` defines the syntax.
 
 A finished run is replayed in time order, with the rules evaluated ten times per second.
 """
@@ -18,7 +18,7 @@ from scenarios.records import Records, RecordsBroken
 from scenarios.records.outcome import AlertFired
 
 EVALUATION_INTERVAL_NS = 100_000_000
-NS = 1_000_000_000
+NS_PER_S = 1_000_000_000
 Value = float | None
 
 
@@ -92,7 +92,7 @@ class _Count(Metric):
             case "newest":
                 return self.newest
             case "silence":
-                return (now_ns - self.last_ns) / NS
+                return (now_ns - self.last_ns) / NS_PER_S
             case "share":
                 return 100 * self.count / self.others if self.others else None
         return self.count
@@ -147,8 +147,8 @@ class _Outstanding(Metric):
 
     def value(self, now_ns: int) -> Value:
         if self.term.verb == "oldest":
-            return (now_ns - min(self.since.values(), default=now_ns)) / NS
-        return sum(now_ns - at_ns >= self.term.after_s * NS for at_ns in self.since.values())
+            return (now_ns - min(self.since.values(), default=now_ns)) / NS_PER_S
+        return sum(now_ns - at_ns >= self.term.after_s * NS_PER_S for at_ns in self.since.values())
 
 
 class _Stale(Metric):
@@ -203,7 +203,7 @@ def matches_source(of: ConditionedSource, record: SourceRecord) -> bool:
 
 
 class AlertEvaluator:
-    """Evaluates one alert rule over one run. `quiet` is the baseline value, for a rule that compares against one."""
+    """Evaluates one alert rule over one run. `baseline` is needed only by a rule that compares against one."""
 
     def __init__(self, alert: Alert, began_ns: int, scale: float = 1.0, quiet: Value = None) -> None:
         self.alert = alert
@@ -244,7 +244,7 @@ class AlertEvaluator:
     def check(self, now_ns: int, *, over: bool = False) -> AlertFired | None:
         """Return the alert if it fires now, which happens at most once.
 
-        A rule that compares against a baseline is evaluated only when the workload is `over`.
+        A rule that compares against a baseline is evaluated only at the end of the workload (`is_workload_over`).
         """
         if self.alert.against and not over:
             return None
@@ -253,10 +253,10 @@ class AlertEvaluator:
             self._since_ns = 0
             return None
         self._since_ns = self._since_ns or now_ns
-        if now_ns - self._since_ns < self.alert.lasting_s * self._scale * NS:
+        if now_ns - self._since_ns < self.alert.lasting_s * self._scale * NS_PER_S:
             return None
         shown = f"{value:.1f}".removesuffix(".0")
-        at_s = round((now_ns - self._began_ns) / NS, 1)
+        at_s = round((now_ns - self._began_ns) / NS_PER_S, 1)
         self.fired = AlertFired(self.alert.name, at_s, value, self.alert.say.replace("{value}", shown))
         return self.fired
 
@@ -289,7 +289,7 @@ def evaluate_metric(measure: str, records: Records) -> float:
 def replay_alerts(
     alerts: Iterable[Alert], records: Records, baselines: Mapping[str, float] | None = None
 ) -> list[AlertEvaluator]:
-    """Replay a finished run through the alert rules and return their evaluators. `baselines` holds the baselines."""
+    """Replay a finished run through the alert rules, and return their evaluators in the same order."""
     began_ns, ended_ns = records.worked_ns() or (0, 0)
     scale = records.params().scale
     evaluators = [AlertEvaluator(alert, began_ns, scale, alert.baseline(baselines or {})) for alert in alerts]

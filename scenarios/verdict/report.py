@@ -32,8 +32,8 @@ class Pair(msgspec.Struct, frozen=True):
     """The runs of both variants with one seed.
 
     Attributes:
-        good: The broken run failed with enough violations, the fixed run passed, and both had the same faults.
-        why: Why the pair is not good, if the verdicts alone do not show it.
+        as_expected: The broken run failed with enough violations, the fixed run passed, and both had the same faults.
+        why: Why the result is not as expected, if the verdicts alone do not show it.
     """
 
     slug: str
@@ -49,8 +49,9 @@ class Case(msgspec.Struct, frozen=True):
     """One metamorphic case and its run.
 
     Attributes:
-        expect: The expected verdict, and `min_v` the minimum number of violations.
-        good: Whether the run met both expectations.
+        expect: The expected verdict.
+        min_violations: The expected minimum number of violations.
+        as_expected: Whether the run met both expectations.
     """
 
     name: str
@@ -103,6 +104,7 @@ def violations_by_rule(outcome: Outcome) -> list[tuple[str, int]]:
 
 
 def format_run(outcome: Outcome) -> str:
+    """Format one run's verdict, settings, violations, conditions and metrics for the command line."""
     variant = variant_name(outcome.variant)
     violations = _violations(outcome.violations.count)
     lines = [f"{outcome.slug} · {variant} · {outcome.verdict} · {violations}   ({outcome.duration_s:.1f} s)"]
@@ -123,17 +125,19 @@ def format_run(outcome: Outcome) -> str:
 
 
 def format_pair(pair: Pair) -> str:
+    """Format both runs of a pair, followed by one line that compares them."""
     lines = [format_run(pair.broken), format_run(pair.canonical)]
     verdicts = pair.broken.verdict, pair.canonical.verdict
     if pair.why:
         lines.append(f"✗ {pair.why}")
     else:
-        alike = ", under the same faults" if pair.same_faults else ""
-        lines.append(f"{_MARKS[pair.good]} broken {verdicts[0]}, fixed {verdicts[1]}{alike}")
+        faults_note = ", under the same faults" if pair.same_faults else ""
+        lines.append(f"{_MARKS[pair.good]} broken {verdicts[0]}, fixed {verdicts[1]}{faults_note}")
     return "\n".join(lines)
 
 
 def format_cases(cases: Iterable[Case]) -> str:
+    """Format the actual and expected verdict of each metamorphic case."""
     lines = []
     for case in cases:
         expected = case.expect + (f" with at least {_violations(case.min_v)}" if case.min_v else "")
@@ -144,6 +148,7 @@ def format_cases(cases: Iterable[Case]) -> str:
 
 
 def format_incident_list(entries: Iterable[Entry], last: Mapping[str, Mapping[str, LatestVerdict]]) -> str:
+    """Format the incidents by family. `last` holds the latest verdicts by slug and variant."""
     lines: list[str] = []
     family = ""
     for entry in entries:
@@ -177,7 +182,7 @@ def _verdict_text(last: LatestVerdict | None) -> str:
 
 
 def format_report_row(row: ReportRow) -> str:
-    """Describe an incident that is in the report but not implemented."""
+    """Describe an incident that has an original report but is not implemented."""
     lines = [f"{row.n:02} {row.seed.issue}", f"   {row.family} · {row.mechanism} · not implemented (report only)", ""]
     return "\n".join([*lines, *_format_report(row.seed)])
 

@@ -47,7 +47,7 @@ class VerdictFile(msgspec.Struct, frozen=True):
 def judge(
     incident: Incident, run_dir: Path, duration_s: float, failed: str = "", exits: tuple[UnexpectedExit, ...] = ()
 ) -> Outcome:
-    """Compute the verdict for `run_dir`. The runner supplies why the run `failed`, if it did, and unexpected exits."""
+    """Compute the verdict for `run_dir`. The runner supplies its own error (`run_error`), if any, and the `exits`."""
     records = Records(run_dir)
     params = records.params()
     judgement = Judgement((), {}, {})
@@ -149,9 +149,9 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         raise
     except UsageError as error:  # a damaged version file counts as a damaged record
         damaged = str(error)
-    sealed = _read_verdict_file(run_dir)
-    original = sealed.outcome
-    if changed := damaged or _first_changed_file(sealed.files, digests(run_dir)):
+    verdict_file = _read_verdict_file(run_dir)
+    original = verdict_file.outcome
+    if changed := damaged or _first_changed_file(verdict_file.files, digests(run_dir)):
         return Outcome(
             slug=original.slug,
             variant=original.variant,

@@ -20,9 +20,9 @@ from cluster.processes import launch
 from scenarios.watch.messages import RUN_COMMANDS, RUN_UPDATES, CommandRequest, RunFinished, RunUpdate
 from scenarios.watch.request import REPLIES, REQUESTS, Accepted, Refused, RunRequest
 
-_ACCEPTED_WITHIN_S = 30.0
-_END_WITHIN_S = 8.0
-_WAITING_MAX = 256
+_START_TIMEOUT_S = 30.0
+_EXIT_TIMEOUT_S = 8.0
+_QUEUED_UPDATES_MAX = 256
 
 
 class LostRun(FaultlineError):
@@ -49,7 +49,7 @@ class RunSession:
         process = launch.start("scenarios", REQUESTS.encode(request))
         try:
             accepted = _accepted_or_raise(
-                await launch.read_response(process, "the run did not start", _ACCEPTED_WITHIN_S)
+                await launch.read_response(process, "the run did not start", _START_TIMEOUT_S)
             )
             connection = _Connection()
             await asyncio.get_running_loop().create_unix_connection(lambda: connection, accepted.socket)
@@ -99,7 +99,7 @@ class RunSession:
 
     async def _wait_for_exit(self) -> None:
         try:
-            await asyncio.to_thread(self._process.wait, _END_WITHIN_S)
+            await asyncio.to_thread(self._process.wait, _EXIT_TIMEOUT_S)
         except subprocess.TimeoutExpired:
             self._process.kill()  # its descendants die with it
             await asyncio.to_thread(self._process.wait)
@@ -124,7 +124,7 @@ class _Connection(FramedConnection[RunUpdate]):
 
     def received(self, message: RunUpdate) -> None:
         self._waiting.append(message)
-        if len(self._waiting) == _WAITING_MAX:
+        if len(self._waiting) == _QUEUED_UPDATES_MAX:
             self.pause_reading()
         self._arrived.set()
 

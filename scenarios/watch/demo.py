@@ -21,12 +21,12 @@ _NUMBER = re.compile(r"\d+")
 
 def headline_number(run: RunView, number: LargeNumber) -> int | None:
     """Return the headline number, or None if the run was recorded with a spec that lacks its counter or column."""
-    found = _of_counter(run, number) if number.counter else _of_column(run, number)
+    found = _counter_total(run, number) if number.counter else _column_total(run, number)
     scale = run.opened.scale if run.opened is not None and number.seconds else 1.0
     return None if found is None else int(found / scale)
 
 
-def _of_counter(run: RunView, number: LargeNumber) -> int | None:
+def _counter_total(run: RunView, number: LargeNumber) -> int | None:
     titles = [counter.title for counter in run.view.counter]
     if number.counter not in titles:
         return None
@@ -34,7 +34,7 @@ def _of_counter(run: RunView, number: LargeNumber) -> int | None:
     return int(found[0]) if found is not None else 0  # a stage whose value is not a number
 
 
-def _of_column(run: RunView, number: LargeNumber) -> int | None:
+def _column_total(run: RunView, number: LargeNumber) -> int | None:
     titles = [column.title for column in run.view.column]
     if number.column not in titles:
         return None
@@ -46,7 +46,7 @@ def _of_column(run: RunView, number: LargeNumber) -> int | None:
 
 
 def current_caption(run: RunView, demo: Demo, rule: str) -> str:
-    """Return the current caption, or "" before the first. `{bad}` is replaced by the violation count of `rule`."""
+    """Return the current caption, or "" before the first. Its `{bad}` is the number of violations of `rule`."""
     caption = _select_caption(run, demo)
     if caption is None:
         return ""

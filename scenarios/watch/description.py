@@ -1,4 +1,4 @@
-"""Builds a run's first message from its incident spec and parameters, and loads a finished run as messages."""
+"""Builds the `RunDescription` that a run sends first, and loads a finished run as the messages of a live one."""
 
 from __future__ import annotations
 

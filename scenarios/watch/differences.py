@@ -1,5 +1,7 @@
 """Compares the broken and fixed runs of an incident, and selects the rows and columns that explain the verdicts.
 
+The rows, columns and counters are those of the incident's `[view]` table. The UI shows the result as "broken → fixed".
+
 Selection rules:
 - The incident spec ranks each value as bad, neutral or good. A column is decisive if some rows rank higher in the
   fixed run and none ranks lower.
@@ -30,7 +32,7 @@ class Value(msgspec.Struct, frozen=True):
 
 
 class Change(msgspec.Struct, frozen=True):
-    """One value in the broken run and in the fixed (`canonical`) run."""
+    """One value in the broken run and in the fixed run."""
 
     broken: Value
     canonical: Value
@@ -44,7 +46,10 @@ class Row(msgspec.Struct, frozen=True):
 
 
 class Texts(msgspec.Struct, frozen=True):
-    """The final text of each editor process in both runs. `typed` is its user's input, if equal in both runs."""
+    """The final texts in a collaborative editing incident, by editor process.
+
+    `typed` holds each user's input, if it was the same in both runs.
+    """
 
     typed: dict[str, str]
     broken: dict[str, str]
@@ -55,13 +60,13 @@ class Differences(msgspec.Struct, frozen=True):
     """The comparison of two runs.
 
     Attributes:
-        of: The total number of rows, including those that do not differ.
+        total_rows: The total number of rows, including those that do not differ.
         totals: The violation count, then the counters, decisive ones first.
         settings: The settings that differ, with their values in the two runs.
         rules: The violation counts by rule.
-        cure: The settings that are known to be a sufficient fix.
+        sufficient_settings: The settings that are known to be a sufficient fix.
         texts: The editors' texts, if they are not all equal.
-        rule_words: The incident spec's display names for rules.
+        rule_names: The incident spec's display names for rules.
     """
 
     title: str
@@ -93,7 +98,7 @@ def compare_runs(broken: RunView, fixed: RunView, minimal_fix: Sequence[str] = (
             similar[key] = msgspec.structs.replace(row, names=(*row.names, name))
     bad_rows = [row for row in similar.values() if any(change.broken.rank < 0 for change in row.changes)]
     rows = sorted(bad_rows or similar.values(), key=lambda row: _severity_key(row.changes))
-    rows = rows if len(rows) <= ROWS_MAX else _with_ranges(rows)
+    rows = rows if len(rows) <= ROWS_MAX else _merge_into_ranges(rows)
     settings = {
         name: (value, fixed.toggles.get(name, ""))
         for name, value in broken.toggles.items()
@@ -166,7 +171,7 @@ def _similarity_key(change: Change) -> tuple[object, ...]:
     return tuple((side.rank, side.text if side.text == "" or _number(side.text) else "word") for side in values)
 
 
-def _with_ranges(rows: Sequence[Row]) -> list[Row]:
+def _merge_into_ranges(rows: Sequence[Row]) -> list[Row]:
     """Merge rows that differ only in their numbers, and show the numbers as ranges."""
     similar: dict[tuple[object, ...], list[Row]] = {}
     for row in rows:
@@ -239,13 +244,13 @@ def _texts(runs: tuple[RunView, RunView]) -> Texts | None:
     columns = runs[0].view.column
     shown = next(i for i, column in enumerate(columns) if column.title == runs[0].view.texts)
     typed = next((i for i, column in enumerate(columns) if read_measure(column)[0] == "words"), -1)
-    broken, fixed = (_words_by_row(run, shown) for run in runs)
-    typed_broken, typed_fixed = (_words_by_row(run, typed) for run in runs)
+    broken, fixed = (_text_by_row(run, shown) for run in runs)
+    typed_broken, typed_fixed = (_text_by_row(run, typed) for run in runs)
     found = Texts({name: text for name, text in typed_broken.items() if typed_fixed.get(name) == text}, broken, fixed)
     return found if len({*broken.values(), *fixed.values()}) > 1 else None
 
 
-def _words_by_row(run: RunView, i: int) -> dict[str, str]:
+def _text_by_row(run: RunView, i: int) -> dict[str, str]:
     """Return the untruncated text of column `i` for each row."""
     return {name: format_value(cells[i].value) for name, cells in run.rows.items() if i in cells}
 

@@ -1,4 +1,4 @@
-"""Folds a run's messages into a `RunView`, preserving the invariants listed in `run_view`.
+"""Applies the messages of an incident run to a `RunView`, producing a new view. `run_view` lists the invariants.
 
 A record that lacks a required field is skipped. Validating records is the verdict's job.
 """
@@ -30,7 +30,7 @@ from scenarios.card.view import (
     stage_text,
     stage_value,
 )
-from scenarios.watch import run_view as s
+from scenarios.watch import run_view
 from scenarios.watch.messages import Clock, CommandResponse, RecordLines, RunDescription, RunFinished, RunUpdate
 
 _STATES = {"started": "up", "continued": "up", "stopped": "paused", "exited": "gone"}
@@ -38,88 +38,94 @@ _INSTANT_FAULTS = ("set", "type", "heal", "restart")  # the fault log has no "en
 _ENVELOPE_FIELDS = frozenset({"mono_ns", "process", "event"})
 
 
-def fold_all(run: s.RunView, updates: Iterable[RunUpdate]) -> s.RunView:
+def fold_all(run: run_view.RunView, updates: Iterable[RunUpdate]) -> run_view.RunView:
     """Return the view after applying the messages in order."""
     for update in updates:
         match update:
             case RunDescription():
-                run = _fold_description(run, update)
+                run = _apply_description(run, update)
             case RecordLines():
-                run = _fold_lines(run, update)
-            case Clock(mono_ns=now_ns, behind=behind, stood_ns=stood_ns):
-                run = replace(run, now_ns=max(run.now_ns, now_ns), behind=behind, stood_ns=stood_ns)
+                run = _apply_lines(run, update)
+            case Clock():
+                run = replace(
+                    run, now_ns=max(run.now_ns, update.mono_ns), behind=update.behind, stood_ns=update.stood_ns
+                )
             case CommandResponse(request=request, ok=ok, text=text):
-                run = replace(run, answer=s.Answer(request, ok, text))
+                run = replace(run, answer=run_view.Answer(request, ok, text))
             case RunFinished(outcome=outcome):
                 run = replace(run, outcome=outcome)
     return run
 
 
-def _fold_description(run: s.RunView, opened: RunDescription) -> s.RunView:
+def _apply_description(run: run_view.RunView, description: RunDescription) -> run_view.RunView:
     empty = tuple(
-        s.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
-        for counter in opened.view.counter
+        run_view.Cell(None if counter.stage or read_measure(counter)[0] == "newest" else 0, 0)
+        for counter in description.view.counter
     )
-    processes = {member.name: s.ProcessSeen(member.name) for member in opened.processes}
-    rows: dict[str, dict[int, s.Cell]] = {row: {} for row in opened.rows[: s.ROWS_MAX]}
+    processes = {member.name: run_view.ProcessSeen(member.name) for member in description.processes}
+    rows: dict[str, dict[int, run_view.Cell]] = {row: {} for row in description.rows[: run_view.ROWS_MAX]}
     return replace(
         run,
-        opened=opened,
-        toggles=opened.toggles,
+        opened=description,
+        toggles=description.toggles,
         processes=processes,
         rows=rows,
         counters=empty,
-        curves=((),) * len(opened.view.curve),
+        curves=((),) * len(description.view.curve),
     )
 
 
-def _fold_lines(run: s.RunView, batch: RecordLines) -> s.RunView:
+def _apply_lines(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     match batch.file:
         case "phases.jsonl":
-            return _fold_each_line(run, batch, _fold_phase)
+            return _apply_each_line(run, batch, _apply_phase)
         case "supervisor.jsonl":
-            return _fold_each_line(run, batch, _fold_process_event)
+            return _apply_each_line(run, batch, _apply_process_event)
         case "faults.jsonl":
-            return _fold_each_line(run, batch, _fold_fault)
-    return _fold_records(run, batch) if batch.file.partition("/")[0] in KINDS else run
+            return _apply_each_line(run, batch, _apply_fault)
+    return _apply_records(run, batch) if batch.file.partition("/")[0] in KINDS else run
 
 
-def _fold_each_line(
-    run: s.RunView, batch: RecordLines, fold_line: Callable[[s.RunView, dict[str, Any]], s.RunView]
-) -> s.RunView:
+def _apply_each_line(
+    run: run_view.RunView,
+    batch: RecordLines,
+    apply_line: Callable[[run_view.RunView, dict[str, Any]], run_view.RunView],
+) -> run_view.RunView:
     for line in batch.lines:
         if isinstance(line.get("mono_ns"), int):
-            run = fold_line(run, line)
+            run = apply_line(run, line)
             run = replace(run, now_ns=max(run.now_ns, line["mono_ns"]))
     return run
 
 
-def _fold_phase(run: s.RunView, line: dict[str, Any]) -> s.RunView:
+def _apply_phase(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     """Apply a line of `phases.jsonl`. A manual run logs "stands" for a question and "goes on" for its answer."""
     phase = str(line.get("phase", ""))
     if phase == "stands":
-        return replace(run, asks=tuple(msgspec.convert(line["asks"], tuple[s.AskedFault, ...])))
+        return replace(run, asks=tuple(msgspec.convert(line["asks"], tuple[run_view.AskedFault, ...])))
     if phase == "goes on":
         return replace(run, asks=(), answers=(*run.answers, str(line.get("answer", ""))))
-    times = {"running": "went_ns", "ending": "ended_ns"}
-    run = replace(run, phase=phase)
-    return replace(run, **{times[phase]: line["mono_ns"]}) if phase in times else run
+    if phase == "running":
+        return replace(run, phase=phase, went_ns=line["mono_ns"])
+    if phase == "ending":
+        return replace(run, phase=phase, ended_ns=line["mono_ns"])
+    return replace(run, phase=phase)
 
 
-def _fold_process_event(run: s.RunView, line: dict[str, Any]) -> s.RunView:
+def _apply_process_event(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     name = str(line.get("process", ""))
     state = _STATES.get(str(line.get("event", "")))
     if state is None:
         return run
-    before = run.processes.get(name, s.ProcessSeen(name))
-    spans = (*before.spans, s.Span(line["mono_ns"], state))[-s.SPANS_MAX :]
+    before = run.processes.get(name, run_view.ProcessSeen(name))
+    spans = (*before.spans, run_view.Span(line["mono_ns"], state))[-run_view.SPANS_MAX :]
     after = replace(before, state=state, pid=line.get("pid", before.pid), status=line.get("status", 0), spans=spans)
     if line["event"] == "started":
         after = replace(after, lives=before.lives + 1)
     return replace(run, processes={**run.processes, name: after})
 
 
-def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
+def _apply_fault(run: run_view.RunView, line: dict[str, Any]) -> run_view.RunView:
     """Apply a line of `faults.jsonl`. `scenarios.faults.log` describes its phases."""
     step = line.get("step", -1)
     do = str(line.get("do", ""))
@@ -141,16 +147,20 @@ def _fold_fault(run: s.RunView, line: dict[str, Any]) -> s.RunView:
     if do == "set" and "=" in target:
         setting, _, value = target.partition("=")
         run = replace(run, toggles={**run.toggles, setting: value})
-    who = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
+    affected = tuple(map(str, line["who"])) if isinstance(line.get("who"), list) else ()
     ms = line.get("ms")
     instant = do in _INSTANT_FAULTS or (do == "reset" and ms is None)
-    seen = s.FaultSeen(step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, who=who)
-    return replace(run, faults=(*run.faults, seen)[-s.FAULTS_MAX :])
+    seen = run_view.FaultSeen(
+        step, do, target, str(line.get("on", "")), ms, at_ns, at_ns if instant else 0, who=affected
+    )
+    return replace(run, faults=(*run.faults, seen)[-run_view.FAULTS_MAX :])
 
 
 def _change_last_fault(
-    faults: tuple[s.FaultSeen, ...], identity: tuple[int, str, str], change: Callable[[s.FaultSeen], s.FaultSeen]
-) -> tuple[s.FaultSeen, ...]:
+    faults: tuple[run_view.FaultSeen, ...],
+    identity: tuple[int, str, str],
+    change: Callable[[run_view.FaultSeen], run_view.FaultSeen],
+) -> tuple[run_view.FaultSeen, ...]:
     """Apply `change` to the newest active fault that matches `identity`: (step, action, target)."""
     active = [
         i for i, fault in enumerate(faults) if (fault.step, fault.do, fault.target) == identity and not fault.ended_ns
@@ -164,18 +174,18 @@ def _change_last_fault(
 # ---- ledgers, histories, traces --------------------------------------------------------------------------------------
 
 
-def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
+def _apply_records(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     """Update the table, counters, timeline and curves with lines of a ledger, history or trace file."""
     view = run.view
     columns = [(i, column) for i, column in enumerate(view.column) if concerns_file(column, batch.file)]
     counters = [(i, counter) for i, counter in enumerate(view.counter) if concerns_file(counter, batch.file)]
     rows = dict(run.rows)
-    counted = list(run.counters)
-    left_out = run.rows_left_out
+    counter_cells = list(run.counters)
+    omitted_rows = run.rows_left_out
     counts = dict(run.counts)
-    firsts = dict(run.firsts)
-    beats = dict(run.beats)
-    before = dict(run.before)
+    first_record_ns = dict(run.firsts)
+    timeline_slots = dict(run.beats)
+    previous_values = dict(run.before)
     now_ns = run.now_ns
     open_requests = dict(run.asked.get(batch.file, {}))
     touched: set[str] = set()
@@ -185,12 +195,12 @@ def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
         key = f"{batch.file}:{kind}"
         now_ns = max(now_ns, at_ns)
         counts[key] = counts.get(key, 0) + 1
-        firsts.setdefault(key, at_ns)
-        marks = False
+        first_record_ns.setdefault(key, at_ns)
+        is_on_timeline = False
         for i, counter in counters:
             if (part := column_part_for(counter, batch.file, kind, line)) is not None:
-                counted[i] = _cell_after_record(part, kind, counted[i], line, at_ns)
-                marks |= _is_event(part, f"{key}+{i}", "", line, before)
+                counter_cells[i] = _cell_after_record(part, kind, counter_cells[i], line, at_ns)
+                is_on_timeline |= _is_timeline_event(part, f"{key}+{i}", "", line, previous_values)
         request_row = (
             _row_of_outcome(open_requests, line, kind, view.rows) if batch.file.startswith("history/") else None
         )
@@ -201,33 +211,33 @@ def _fold_records(run: s.RunView, batch: RecordLines) -> s.RunView:
                 name = str(found if found is not None else request_row)
                 if found is None and request_row is None:  # the record belongs to no row
                     continue
-                if name not in rows and len(rows) >= s.ROWS_MAX:
-                    left_out += 1
+                if name not in rows and len(rows) >= run_view.ROWS_MAX:
+                    omitted_rows += 1
                     continue
                 if name not in touched:  # copy once per batch, because the previous view must not change
                     rows[name] = dict(rows.get(name, {}))
                     touched.add(name)
                 rows[name][i] = _cell_after_record(part, kind, rows[name].get(i), line, at_ns)
-                marks |= _is_event(part, f"{key}.{i}", name, line, before)
-        if marks:
-            beats[key] = _with_beat(beats.get(key, ()), at_ns // s.BEAT_NS)
+                is_on_timeline |= _is_timeline_event(part, f"{key}.{i}", name, line, previous_values)
+        if is_on_timeline:
+            timeline_slots[key] = _with_slot(timeline_slots.get(key, ()), at_ns // run_view.BEAT_NS)
     run = replace(
         run,
         rows=rows,
-        rows_left_out=left_out,
-        counters=tuple(counted),
+        rows_left_out=omitted_rows,
+        counters=tuple(counter_cells),
         counts=counts,
-        firsts=firsts,
-        beats=beats,
-        before=before,
+        firsts=first_record_ns,
+        beats=timeline_slots,
+        before=previous_values,
         now_ns=now_ns,
         asked={**run.asked, batch.file: open_requests} if open_requests or batch.file in run.asked else run.asked,
     )
     run = _with_curves(run, batch) if view.curve else run
-    return _with_window(_with_traces(run, batch) if batch.file.startswith("trace/") else run, batch)
+    return _with_window(_with_trace_events(run, batch) if batch.file.startswith("trace/") else run, batch)
 
 
-def _with_curves(run: s.RunView, batch: RecordLines) -> s.RunView:
+def _with_curves(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
     curves = list(run.curves)
     for i, curve in enumerate(run.view.curve):
         source = read_source(curve.of)
@@ -243,19 +253,23 @@ def _with_curves(run: s.RunView, batch: RecordLines) -> s.RunView:
     return replace(run, curves=tuple(curves))
 
 
-def _with_values(before: tuple[s.Cell, ...], lines: list[dict[str, Any]], name: str) -> tuple[s.Cell, ...]:
-    found = [s.Cell(value, time_of(line)) for line in lines if isinstance(value := field(line, name), int | float)]
-    return tuple(sorted((*before, *found), key=lambda cell: cell.at_ns)[-s.CURVE_MAX :])
+def _with_values(
+    before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]], name: str
+) -> tuple[run_view.Cell, ...]:
+    found = [
+        run_view.Cell(value, time_of(line)) for line in lines if isinstance(value := field(line, name), int | float)
+    ]
+    return tuple(sorted((*before, *found), key=lambda cell: cell.at_ns)[-run_view.CURVE_MAX :])
 
 
-def _with_counts(before: tuple[s.Cell, ...], lines: list[dict[str, Any]]) -> tuple[s.Cell, ...]:
-    """Count the records per `BEAT_NS`. Beyond the limit, merge the oldest points so that the total is preserved."""
+def _with_counts(before: tuple[run_view.Cell, ...], lines: list[dict[str, Any]]) -> tuple[run_view.Cell, ...]:
+    """Count the records per timeline slot. Beyond the limit, merge the oldest points so that the total is preserved."""
     counts = Counter({cell.at_ns: cell.value for cell in before})
-    counts.update(time_of(line) // s.BEAT_NS * s.BEAT_NS for line in lines)
-    beats = sorted(counts)
-    early = beats[: -s.CURVE_MAX]
-    counts.update({beats[len(early)]: sum(counts[beat] for beat in early)} if early else {})
-    return tuple(s.Cell(counts[beat], beat) for beat in beats[len(early) :])
+    counts.update(time_of(line) // run_view.BEAT_NS * run_view.BEAT_NS for line in lines)
+    slots = sorted(counts)
+    early = slots[: -run_view.CURVE_MAX]
+    counts.update({slots[len(early)]: sum(counts[slot] for slot in early)} if early else {})
+    return tuple(run_view.Cell(counts[slot], slot) for slot in slots[len(early) :])
 
 
 def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: str, rows: str) -> str | None:
@@ -265,7 +279,7 @@ def _row_of_outcome(open_requests: dict[int, str], line: dict[str, Any], kind: s
         return None
     if kind == "invoke":
         name = field(line, rows)
-        if name is not None and len(open_requests) < s.ROWS_MAX:
+        if name is not None and len(open_requests) < run_view.ROWS_MAX:
             open_requests[index] = str(name)
         return None
     return open_requests.pop(index, None)
@@ -277,84 +291,88 @@ def time_of(line: dict[str, Any]) -> int:
     return at_ns if isinstance(at_ns, int) else 0
 
 
-def _with_beat(beats: tuple[int, ...], beat: int) -> tuple[int, ...]:
-    if beats and beats[-1] == beat:
-        return beats
-    index = bisect_left(beats, beat)
-    if index < len(beats) and beats[index] == beat:
-        return beats
-    return (*beats[:index], beat, *beats[index:])[-s.BEATS_MAX :]
+def _with_slot(slots: tuple[int, ...], slot: int) -> tuple[int, ...]:
+    """Insert a timeline slot into a sorted tuple, unless it is already there."""
+    if slots and slots[-1] == slot:
+        return slots
+    index = bisect_left(slots, slot)
+    if index < len(slots) and slots[index] == slot:
+        return slots
+    return (*slots[:index], slot, *slots[index:])[-run_view.BEATS_MAX :]
 
 
 def _cell_after_record(
-    part: Column | Stage, kind: str, before: s.Cell | None, line: dict[str, Any], at_ns: int
-) -> s.Cell:
+    part: Column | Stage, kind: str, before: run_view.Cell | None, line: dict[str, Any], at_ns: int
+) -> run_view.Cell:
     """Return the cell after applying one record. `before` is None for a new cell."""
     if isinstance(part, Stage):
         if before is not None and at_ns < before.at_ns:
             return before
-        return s.Cell(stage_text(part, line), at_ns, code=stage_value(part, line))
+        return run_view.Cell(stage_text(part, line), at_ns, code=stage_value(part, line))
     if retracts_value(part, kind):
         return _cleared_cell(part, before, line, at_ns)
-    return _cell(part, before, line, at_ns)
+    return _aggregate_cell(part, before, line, at_ns)
 
 
-def _is_event(
-    part: Column | Stage, key: str, row: str, line: dict[str, Any], before: dict[str, tuple[str, str]]
+def _is_timeline_event(
+    part: Column | Stage, key: str, row: str, line: dict[str, Any], previous_values: dict[str, tuple[str, str]]
 ) -> bool:
-    """Return whether the timeline marks this record: it is counted, or its value has changed. Update `before`."""
+    """Return whether the timeline marks this record: it is counted, or changes a value. Update `previous_values`."""
     if isinstance(part, Column) and read_measure(part)[0] != "newest":
         return True
     value = stage_text(part, line) if isinstance(part, Stage) else field(line, read_measure(part)[1])
     if isinstance(value, int | float | dict):
         return False  # a gauge, which is reported repeatedly
     current = row, format_value(value)
-    changed = before.get(key) != current
-    before[key] = current
+    changed = previous_values.get(key) != current
+    previous_values[key] = current
     return changed
 
 
-def _cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
+def _aggregate_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
     """Apply the column's `show` function to one more record."""
     function, name = read_measure(column)
     newest_ns = max(at_ns, before.at_ns if before is not None else 0)
     old = before.value if before is not None else None
     if function == "count":
-        return s.Cell((old or 0) + 1, newest_ns)
+        return run_view.Cell((old or 0) + 1, newest_ns)
     if function == "repeats":
         values = format_value([field(line, field_name) for field_name in name.split()])
         known = before.known if before is not None else frozenset()
-        return s.Cell((old or 0) + (values in known), newest_ns, known | {values})
+        return run_view.Cell((old or 0) + (values in known), newest_ns, known | {values})
     value = field(line, name)
     if function == "sum":
-        return s.Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
+        return run_view.Cell((old or 0) + (value if isinstance(value, int | float) else 0), newest_ns)
     if function == "each":
-        return s.Cell(f"{old or ''}{format_value(value)[:1]}"[-s.EACH_MAX :], newest_ns)
+        return run_view.Cell(f"{old or ''}{format_value(value)[:1]}"[-run_view.EACH_MAX :], newest_ns)
     if function == "words":
-        return s.Cell(f"{old or ''} {format_value(value)}".lstrip()[: s.WORDS_CHARS_MAX], newest_ns)
-    return s.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
+        return run_view.Cell(f"{old or ''} {format_value(value)}".lstrip()[: run_view.WORDS_CHARS_MAX], newest_ns)
+    return run_view.Cell(value, at_ns) if before is None or at_ns >= before.at_ns else before
 
 
-def _cleared_cell(column: Column, before: s.Cell | None, line: dict[str, Any], at_ns: int) -> s.Cell:
+def _cleared_cell(column: Column, before: run_view.Cell | None, line: dict[str, Any], at_ns: int) -> run_view.Cell:
     """Clear the cell if it holds the value that the record retracts. Keep any other value."""
     if before is None or before.value == field(line, read_measure(column)[1]):
-        return s.Cell(None, at_ns)
+        return run_view.Cell(None, at_ns)
     return before
 
 
-def _with_traces(run: s.RunView, batch: RecordLines) -> s.RunView:
+def _with_trace_events(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+    """Add a batch of trace lines to the most recent trace events."""
     name = batch.file.partition("/")[2].removesuffix(".jsonl")
     marks = [
-        s.Mark(time_of(line), name, str(line["event"]), _format_fields(line)) for line in batch.lines if "event" in line
+        run_view.Mark(time_of(line), name, str(line["event"]), _format_fields(line))
+        for line in batch.lines
+        if "event" in line
     ]
     if not marks:
         return run
     run = _with_proxy_ends(run, name, batch)
-    newest = sorted((*run.marks, *marks), key=lambda mark: (mark.at_ns, mark.process))[-s.MARKS_MAX :]
+    newest = sorted((*run.marks, *marks), key=lambda mark: (mark.at_ns, mark.process))[-run_view.MARKS_MAX :]
     return replace(run, marks=tuple(newest))
 
 
-def _with_proxy_ends(run: s.RunView, name: str, batch: RecordLines) -> s.RunView:
+def _with_proxy_ends(run: run_view.RunView, name: str, batch: RecordLines) -> run_view.RunView:
     """Record which link a proxy serves, from its trace."""
     ends = [
         (str(line.get("src", "")), str(line.get("dst", "")))
@@ -364,7 +382,11 @@ def _with_proxy_ends(run: s.RunView, name: str, batch: RecordLines) -> s.RunView
     if not ends:
         return run
     return replace(
-        run, processes={**run.processes, name: replace(run.processes.get(name, s.ProcessSeen(name)), between=ends[-1])}
+        run,
+        processes={
+            **run.processes,
+            name: replace(run.processes.get(name, run_view.ProcessSeen(name)), between=ends[-1]),
+        },
     )
 
 
@@ -377,14 +399,17 @@ def _format_fields(line: dict[str, Any]) -> str:
     )
 
 
-def _with_window(run: s.RunView, batch: RecordLines) -> s.RunView:
+def _with_window(run: run_view.RunView, batch: RecordLines) -> run_view.RunView:
+    """Add the times at which the batch's records open or close the vulnerable window."""
     window = run.opened.window if run.opened is not None else None
     if window is None:
         return run
-    found: dict[str, tuple[int, ...]] = {}
-    for name in ("opens", "closes"):
-        source = read_source(getattr(window, name))
+
+    def with_new_times(known_ns: tuple[int, ...], source_text: str) -> tuple[int, ...]:
+        source = read_source(source_text)
         if source.is_of(batch.file) and (source.name or batch.file.partition("/")[2] == f"{window.process}.jsonl"):
             times = [time_of(line) for line in batch.lines if kind_of(batch.file, line) == source.kind]
-            found[name] = tuple(sorted((*getattr(run, name), *times))[: s.MARKS_MAX])
-    return replace(run, **found) if found else run
+            return tuple(sorted((*known_ns, *times))[: run_view.MARKS_MAX])
+        return known_ns
+
+    return replace(run, opens=with_new_times(run.opens, window.opens), closes=with_new_times(run.closes, window.closes))

@@ -21,7 +21,7 @@ LINES_MAX = 500  # per message
 GO = "go"
 FREEZE = "stand"
 RESUME = "go on"
-# Answers to a manual run's question. Run directories store them, so they must not be reworded.
+# Answers to the prompt of a manual run: inject the planned fault, or none. Run directories store these values.
 AS_PLANNED = "as it happened"
 NO_FAULT = "nothing"
 
@@ -30,7 +30,7 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
     """A process of the run.
 
     Attributes:
-        late: Whether it starts only on a trace event.
+        starts_on_event: Whether it starts only on a trace event.
         editor: Whether an operator can type into it.
     """
 
@@ -42,7 +42,7 @@ class ProcessDescription(msgspec.Struct, frozen=True, array_like=True):
 
 
 class PlannedFault(msgspec.Struct, frozen=True, array_like=True):
-    """A fault in the incident spec. `strikes` is False if the run's settings disable it."""
+    """A fault in the incident spec. `is_enabled` is False if the run's settings disable it."""
 
     do: str
     target: str
@@ -55,12 +55,12 @@ class RunDescription(msgspec.Struct, frozen=True, array_like=True, tag="opened")
     """The first message, which describes the run.
 
     Attributes:
-        toggles: The settings at the start of the run.
-        plan: The faults in the incident spec.
-        hot: The settings that can change during the run, with their allowed values.
+        settings: The settings at the start of the run.
+        planned_faults: The faults in the incident spec.
+        live_settings: The settings that can change during the run, with their allowed values.
         rows: The table rows that are known in advance.
         failpoints: The failpoints that an operator may arm, such as "pay.before_charge@w1".
-        fills_time: Whether the workload is meant to use the whole duration, rather than finish a fixed amount of work.
+        uses_full_duration: Whether the workload runs until the time limit, rather than doing a fixed amount of work.
     """
 
     slug: str
@@ -92,8 +92,8 @@ class Clock(msgspec.Struct, frozen=True, array_like=True, tag="clock"):
     """The run's current time.
 
     Attributes:
-        behind: Bytes of records that are written but not yet sent.
-        stood_ns: How long the current freeze has lasted, or 0.
+        unsent_bytes: Bytes of records that are written but not yet sent.
+        frozen_ns: How long the current freeze has lasted, or 0.
     """
 
     mono_ns: int

@@ -25,8 +25,8 @@ class Playback:
     """A cursor over a finished run's messages.
 
     Attributes:
-        went_ns: When the workload began.
-        over: Whether every record has been returned.
+        workload_start_ns: When the workload began.
+        is_over: Whether every record has been returned.
     """
 
     def __init__(self, updates: Iterable[RunUpdate]) -> None:

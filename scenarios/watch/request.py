@@ -20,9 +20,9 @@ class RunOptions(msgspec.Struct, frozen=True):
     Attributes:
         seed: None to choose a random seed.
         without: Omits "faults" or "workload", to verify that a run that exercises nothing does not pass.
-        waits: Hold the workload and the faults until a client sends `GO`.
-        by_hand: Freeze at each planned fault and ask the operator what to inject.
-        answers: Predefined answers to those questions, in order. None to ask the operator.
+        waits_for_go: Whether to delay the workload and the faults until an attached client sends `GO`.
+        is_manual: Whether to freeze at each planned fault and ask the operator what to inject.
+        answers: Predefined answers to those prompts, in order. None to ask the operator.
     """
 
     variant: str = "broken"
@@ -50,7 +50,7 @@ class Accepted(msgspec.Struct, frozen=True, array_like=True, tag="accepted"):
 
 
 class Refused(msgspec.Struct, frozen=True, array_like=True, tag="refused"):
-    """The run cannot start. `usage` is True for an invalid request, and False for a problem with the machine."""
+    """The run cannot start. `is_usage_error` is True for an invalid request, and False for a machine problem."""
 
     why: str
     usage: bool

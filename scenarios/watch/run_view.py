@@ -23,7 +23,7 @@ WINDOW_OPEN_MIN_NS = 200_000_000
 SPANS_MAX = 200
 BEATS_MAX = 2_000
 FAULTS_MAX = 200
-EACH_MAX = 100
+EACH_MAX = 100  # characters kept in a cell with `show = "each FIELD"`
 WORDS_CHARS_MAX = 200  # longer text keeps its beginning
 CURVE_MAX = 2_000
 BEAT_NS = 50_000_000  # the timeline's resolution: records within one such interval are one mark
@@ -35,8 +35,8 @@ class Cell(msgspec.Struct, frozen=True):
     Attributes:
         value: The newest record's value, or a count or sum.
         at_ns: The time of the newest record.
-        known: The values seen so far, for a cell that counts repeats.
-        code: The `value` of the stage whose display text the cell holds.
+        seen_values: The values seen so far, for a cell that counts repeats.
+        code: For a column with stages, the current stage's `value`. Tests compare it instead of the display text.
     """
 
     value: Any
@@ -61,9 +61,9 @@ class ProcessSeen(msgspec.Struct, frozen=True):
     """A process's state, as the runner recorded it.
 
     Attributes:
-        status: Its exit status.
-        lives: How often it was started.
-        between: For a proxy, the two ends of its link.
+        exit_status: Its exit status.
+        start_count: How often it was started.
+        link_ends: For a proxy, the two ends of its link.
     """
 
     name: str
@@ -81,10 +81,10 @@ class FaultSeen(msgspec.Struct, frozen=True):
     Attributes:
         step: Its step in the fault plan, or -1 for a manual fault.
         do: The fault type, such as "pause"; `on` is its trigger and `ms` its duration.
-        landed_ns: When it took effect.
+        started_ns: When it took effect.
         ended_ns: 0 while the fault is active.
         hits: How often an armed fault has been triggered.
-        who: The affected processes, if `target` is a role.
+        affected: The affected processes, if `target` is a role.
     """
 
     step: int
@@ -127,28 +127,30 @@ class Answer(msgspec.Struct, frozen=True):
 class RunView(msgspec.Struct, frozen=True):
     """Everything that a client knows about a run.
 
-    `counts`, `firsts` and `beats` are keyed by file and record kind, such as "ledger/payd.jsonl:charged".
+    `record_counts`, `first_record_ns` and `timeline_slots` are keyed by file and record kind, such as
+    "ledger/payd.jsonl:charged".
 
     Attributes:
-        opened: The description of the run; None until the first message arrives.
-        toggles: The current settings.
-        marks: The most recent trace events.
-        behind: Bytes of records that the run has not sent yet.
+        description: The description of the run; None until the first message arrives.
+        settings: The current settings.
+        trace_events: The most recent trace events.
+        unsent_bytes: Bytes of records that the run has not sent yet.
         rows: The table: each row's cells by column index.
-        asked: For each history file, the row of each operation that has no outcome yet, by operation index.
-        curves: The points of each curve in time order. A counting curve has one point per `BEAT_NS`.
-        counts: The number of records.
-        firsts: The time of the first record.
-        beats: The times of the records that the timeline marks, in units of `BEAT_NS`.
-        before: The row and text of the previous record for each key and column, such as
+        open_requests: For each history file, the row of each operation that has no outcome yet, by operation index.
+        curves: The points of each curve in time order. A counting curve has one point per timeline slot.
+        record_counts: The number of records.
+        first_record_ns: The time of the first record.
+        timeline_slots: The times of the records that the timeline marks, in units of `TIMELINE_SLOT_NS`.
+        previous_values: The row and text of the previous record for each key and column, such as
             "trace/w1.jsonl:lock.acquired.0". Used to detect changes.
-        opens, closes: The times at which the vulnerable window opened and closed.
-        answer: The response to the latest command.
-        lost: Why the run ended without a verdict.
-        asks: The open question of a frozen manual run.
-        answers: The answers to earlier questions.
-        stood_ns: How long the current freeze has lasted.
-        struck: The cells (row, column) and counters ("", index) that are bad in the other variant too.
+        window_opens_ns, window_closes_ns: The times at which the vulnerable window opened and closed. A fault causes
+            violations only inside this window.
+        last_response: The response to the latest command.
+        lost_reason: Why the run ended without a verdict.
+        pending_faults: The faults that a frozen manual run is asking the operator about.
+        answers: The operator's answers to earlier prompts.
+        frozen_ns: How long the current freeze has lasted.
+        bad_in_both: The cells (row, column) and counters ("", index) that are bad in both variants.
     """
 
     opened: RunDescription | None = None

@@ -29,8 +29,8 @@ from scenarios.watch.tail import Tail
 
 SOCKET = "seat.sock"
 ATTACHED_CLIENTS_MAX = 8
-PERIOD_S = 0.05
-_FINAL_SEND_WITHIN_S = 2.0
+POLL_INTERVAL_S = 0.05
+_FINAL_SEND_TIMEOUT_S = 2.0
 
 
 class RunAttachServer(AttachServer["_ClientConnection"]):
@@ -67,7 +67,7 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
     def _poll(self) -> None:
         for client in self.clients:
             client.send_new_records()
-        self._poll_timer = asyncio.get_running_loop().call_later(PERIOD_S, self._poll)
+        self._poll_timer = asyncio.get_running_loop().call_later(POLL_INTERVAL_S, self._poll)
 
     def close(self) -> None:
         """Stop accepting clients and stop polling the record files."""
@@ -78,7 +78,7 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
     async def send_remaining_records(self) -> None:
         """Send all unsent records to every client. A client that does not read them in time misses the rest."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(_FINAL_SEND_WITHIN_S), asyncio.TaskGroup() as tasks:
+            async with asyncio.timeout(_FINAL_SEND_TIMEOUT_S), asyncio.TaskGroup() as tasks:
                 for client in self.clients:
                     tasks.create_task(client.send_remaining_records())
 
@@ -86,7 +86,7 @@ class RunAttachServer(AttachServer["_ClientConnection"]):
         """Send the verdict and disconnect every client."""
         for client in self.clients:
             client.send(RUN_UPDATES, finished)
-        await self.disconnect_clients(_FINAL_SEND_WITHIN_S)
+        await self.disconnect_clients(_FINAL_SEND_TIMEOUT_S)
 
     # ---- called by connections ----------------------------------------------------------------------------------
 

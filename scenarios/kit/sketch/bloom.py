@@ -76,7 +76,7 @@ class Bloom:
         self.shape = shape
         self.added = 0  # items that set a bit
         self._bytes = bytearray(-(-shape.bits // 8))
-        self._set = 0
+        self._bits_set = 0
 
     @property
     def bits(self) -> int:
@@ -84,22 +84,22 @@ class Bloom:
 
     @property
     def fill(self) -> float:
-        return self._set / self.shape.bits
+        return self._bits_set / self.shape.bits
 
     @property
     def error(self) -> float:
         return self.fill**self.shape.hashes
 
     def add(self, item: str) -> bool:
-        before = self._set
+        before = self._bits_set
         for position in positions(item, self.shape):
             byte = position >> 3
             bit = 1 << (position & 7)
             if not self._bytes[byte] & bit:
                 self._bytes[byte] |= bit
-                self._set += 1
-        self.added += self._set > before
-        return self._set > before
+                self._bits_set += 1
+        self.added += self._bits_set > before
+        return self._bits_set > before
 
     def __contains__(self, item: str) -> bool:
         return all(self._bytes[position >> 3] & 1 << (position & 7) for position in positions(item, self.shape))

@@ -127,7 +127,7 @@ def from_bytes(data: bytes) -> HyperLogLog:
 def merge_sketches(sketches: Sequence[HyperLogLog], *, ask_seeds: bool = True) -> HyperLogLog:
     """Return the union of one or more sketches, at their lowest precision.
 
-    Raise `Incompatible` if their hash seeds differ, unless `ask_seeds` is false.
+    Raise `Incompatible` if their hash seeds differ, unless `check_seeds` is false.
     """
     seeds = sorted({sketch.seed for sketch in sketches})
     if ask_seeds and len(seeds) > 1:

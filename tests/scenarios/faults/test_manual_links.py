@@ -38,9 +38,9 @@ class Run:
     def __init__(self, root: Path) -> None:
         self.root = root
         self.calls, self.bytes = Edge("x1", "w1", "payd"), Edge("x2", "w1", "redis")
-        self.edges = LinkFaults(FaultLog(LineFile(root / "faults.jsonl")), (self.calls, self.bytes), self._later)
+        self.injectors = LinkFaults(FaultLog(LineFile(root / "faults.jsonl")), (self.calls, self.bytes), self._later)
         self.hand = ManualLinkFaults(
-            self.edges, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")})
+            self.injectors, self._adopt, lambda word: (word,), self.bytes.pairs, frozenset({("w1", "payd")})
         )
         self.later: list[Callable[[], None]] = []
 
@@ -52,14 +52,14 @@ class Run:
 
     def obey(self, text: str) -> str:
         said = self.hand.execute(parse(text, RUN))
-        for edge in (self.calls, self.bytes):
-            self.edges.applied(edge.name, edge.version, 1)
+        for injector in (self.calls, self.bytes):
+            self.injectors.applied(injector.name, injector.version, 1)
         return said
 
     def heal(self, *names: str) -> str:
         said = self.hand.heal(names)
-        for edge in (self.calls, self.bytes):
-            self.edges.applied(edge.name, edge.version, 1)
+        for injector in (self.calls, self.bytes):
+            self.injectors.applied(injector.name, injector.version, 1)
         return said
 
     @property
@@ -70,7 +70,7 @@ class Run:
 def test_manual_partition_is_logged_and_healed(tmp_path: Path) -> None:
     run = Run(tmp_path)
     assert run.obey("cut w1 | payd redis") == "partition w1 | payd redis"
-    assert all(rule.fault.cut for edge in (run.calls, run.bytes) for rule in edge.rules.values())
+    assert all(rule.fault.cut for injector in (run.calls, run.bytes) for rule in injector.rules.values())
     assert Records(tmp_path).by_hand() == ("cut w1 | payd redis",)
     assert run.heal() == "heal w1 | payd redis"
     assert run.told == [("landed", "cut", "w1 | payd redis"), ("ended", "cut", "w1 | payd redis")]
@@ -105,15 +105,15 @@ def test_faults_compose_and_end_independently(tmp_path: Path) -> None:
 def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
     """The proxy was down when the second partition began."""
     run = Run(tmp_path)
-    run.edges.resync("x1")
+    run.injectors.resync("x1")
     assert run.calls.version == 0  # nothing to send at its first start
     run.obey("cut w1 > payd")
     run.calls.rules = {}
     run.hand.execute(parse("cut payd > w1", RUN))
     run.calls.rules = {}
-    run.edges.resync("x1")
+    run.injectors.resync("x1")
     assert run.calls.rules.keys() == run.calls.pairs
-    run.edges.applied("x1", run.calls.version, 1)
+    run.injectors.applied("x1", run.calls.version, 1)
     assert run.told == [("landed", "cut", "w1 > payd"), ("landed", "cut", "payd > w1")]
 
 
@@ -149,10 +149,10 @@ def test_non_link_commands_are_not_handled(tmp_path: Path, text: str) -> None:
 def test_active_faults_end_with_the_run(tmp_path: Path) -> None:
     run = Run(tmp_path)
     log = FaultLog(LineFile(tmp_path / "faults.jsonl"))
-    edges = LinkFaults(log, (run.calls,), run._later)
-    ManualLinkFaults(edges, run._adopt, lambda word: (word,), frozenset(), frozenset()).execute(
+    injectors = LinkFaults(log, (run.calls,), run._later)
+    ManualLinkFaults(injectors, run._adopt, lambda word: (word,), frozenset(), frozenset()).execute(
         parse("cut w1 | payd", RUN)
     )
-    edges.applied("x1", 1, 1)
+    injectors.applied("x1", 1, 1)
     log.close(2)
     assert [phase for phase, _, _ in run.told] == ["landed", "ended"]

@@ -95,9 +95,9 @@ def test_server_without_a_port_cannot_be_proxied() -> None:
 def test_edge_sends_only_faulty_links_to_the_proxy() -> None:
     sent: list[tuple[str, RunnerMessage]] = []
     with ExitStack() as stack:
-        edge = proxies(stack).edges(lambda name, order: sent.append((name, order)))[1]
+        injector = proxies(stack).injectors(lambda name, order: sent.append((name, order)))[1]
     cut = LinkRule(LinkFault("redis", "w1", cut=True))
-    edge.apply(3, {("redis", "w1"): cut})
+    injector.apply(3, {("redis", "w1"): cut})
     assert sent == [("x2", Route(3, (cut,)))]
 
 
@@ -115,5 +115,5 @@ def test_peer_traffic_is_proxied_and_client_traffic_is_not() -> None:
     # Each member has one address, which all members use, including itself.
     assert found.urls("kv1", peers) == found.urls("kv2", peers) == {"kv": behind}
     assert found.urls("w1", urls) == urls
-    (one, _) = found.edges(lambda name, order: None)
+    (one, _) = found.injectors(lambda name, order: None)
     assert one.pairs == found.streams == {("kv1", "kv2"), ("kv2", "kv1")}

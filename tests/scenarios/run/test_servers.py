@@ -16,7 +16,7 @@ from cluster.faults.plan import LinkFault
 from scenarios.card.backends import Backend
 from scenarios.card.links import LinkRule
 from scenarios.records import Params
-from scenarios.run.servers import PeerLinks, Servers, check_packages, check_urls, prepare
+from scenarios.run.servers import PeerLinkInjector, Servers, check_packages, check_urls, prepare
 from tests.cluster.backends.etcd.real import ETCD
 
 PARAMS = Params("slug", "broken", {"election_ms": "50", "lock": "raft"}, seed=3, scale=2.0)
@@ -42,8 +42,8 @@ def test_group_servers_are_numbered_and_selectors_resolve(tmp_path: Path) -> Non
         assert servers.resolve("w1") == ("w1",)
         with pytest.raises(UsageError, match=r"zz\.leader: this run does not manage a backend named 'zz'"):
             servers.resolve("zz.leader")
-        (edge,) = servers.edges
-        assert edge.pairs == {(a, b) for a in servers.names for b in servers.names if a != b}
+        (injector,) = servers.injectors
+        assert injector.pairs == {(a, b) for a in servers.names for b in servers.names if a != b}
 
 
 def test_timers_follow_settings_and_scale(tmp_path: Path) -> None:
@@ -115,7 +115,7 @@ def test_substitute_program_keeps_the_process_names(tmp_path: Path) -> None:
         servers = prepare({"kv": card}, PARAMS, {"kv": ("etcd",)}, tmp_path, lambda process, event, fields: None, stack)
         assert servers.names == ("kv1", "kv2", "kv3")
         assert [url.partition(":")[0] for url in servers.urls["kv"]] == ["etcd"] * 3
-        assert servers.edges == ()  # their link faults are applied by proxies
+        assert servers.injectors == ()  # their link faults are applied by proxies
         assert [*map(len, servers.peers.values())] == [3]
         servers.apply_settings({**PARAMS.toggles, "lock": "redis"})
         with pytest.raises(UsageError, match="lock=lease requires the built-in Raft cluster for backend kv"):
@@ -140,13 +140,13 @@ class Peers(Group):
 @pytest.mark.parametrize("refuses", [False, True])
 async def test_edge_reports_whether_its_servers_applied_a_rule(refuses: bool) -> None:
     peers = Peers(refuses=refuses)
-    edge = PeerLinks("kv", peers, ("kv1", "kv2"))
+    injector = PeerLinkInjector("kv", peers, ("kv1", "kv2"))
     applied: list[tuple[str, int]] = []
     failed: list[str] = []
     cut = LinkFault("kv1", "kv2", cut=True)
     async with asyncio.TaskGroup() as tasks:
-        edge.begin(tasks, lambda name, version: applied.append((name, version)), failed.append)
-        edge.apply(4, {("kv1", "kv2"): LinkRule(cut)})
+        injector.begin(tasks, lambda name, version: applied.append((name, version)), failed.append)
+        injector.apply(4, {("kv1", "kv2"): LinkRule(cut)})
     assert peers.applied == [(cut,)]
     assert (applied, failed) == (([], ["kv1 did not put it in force"]) if refuses else ([("kv", 4)], []))
 
