@@ -31,7 +31,7 @@ from scenarios.model import Metamorphic
 from scenarios.records import Judgement, Params, Records
 from scenarios.seed_rows import ReportRow, rows
 
-_SCENARIOS_DIR = Path(__file__).parent
+_HERE = Path(__file__).parent
 FILE = "incident.toml"
 _SPEC_CACHE_SIZE = 256
 
@@ -175,7 +175,7 @@ def load(slug: str) -> Incident:
     if listed.wrong:
         raise UsageError(listed.wrong)
     if (spec := listed.card) is None:
-        raise UsageError(f"{slug} is not implemented yet (faultline show {slug} prints its report)")
+        raise UsageError(f"{slug} is not implemented yet (run `faultline show {slug}` to read its original report)")
     module = _package_name(slug)
     play = cast(Play, _import_incident_module(f"{module}.play", ("METAMORPHIC", "workload")))
     oracle = cast(Oracle, _import_incident_module(f"{module}.oracle", ("judge",)))
@@ -186,7 +186,7 @@ def load(slug: str) -> Incident:
 
 def _import_incident_module(name: str, required: tuple[str, ...]) -> ModuleType:
     """Import a module of an incident. Raise `UsageError` if the import fails or a required name is missing."""
-    file = _SCENARIOS_DIR.parent.joinpath(*name.split(".")).with_suffix(".py")
+    file = _HERE.parent.joinpath(*name.split(".")).with_suffix(".py")
     try:
         module = importlib.import_module(name)
     except EnvironmentFailed:
@@ -217,11 +217,11 @@ def _import_error(file: Path, error: BaseException) -> str:
 
 def incident_file(slug: str, name: str) -> Path:
     """Return the path of a file in an incident's directory. The file need not exist."""
-    return _SCENARIOS_DIR.joinpath(*_package_name(slug).split(".")[1:], name)
+    return _HERE.joinpath(*_package_name(slug).split(".")[1:], name)
 
 
 def _spec_files() -> Iterator[Path]:
-    return (file for file in sorted(_SCENARIOS_DIR.glob(f"*/*/{FILE}")) if file.is_file())
+    return (file for file in sorted(_HERE.glob(f"*/*/{FILE}")) if file.is_file())
 
 
 def _directory_name(slug: str) -> str:
@@ -236,4 +236,4 @@ def _package_name(slug: str) -> str:
 
 
 def _display_path(file: Path) -> str:
-    return file.relative_to(_SCENARIOS_DIR.parent).as_posix()
+    return file.relative_to(_HERE.parent).as_posix()

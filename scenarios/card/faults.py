@@ -166,12 +166,10 @@ def fault_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
         if duration is not None:
             yield from duration_errors(f"{key}.{name}", duration, known.setting_names)
     if fault.do == "skew" and fault.target not in known.processes:
-        yield f"{key}.target: skew requires a [[proc]] of this spec, not {fault.target!r}"
+        yield f"{key}.target: the target of a skew fault must be a [[proc]] of this spec, not {fault.target!r}"
     elif fault.in_turn:
         if fault.target not in known.numbered or not fault.on.startswith("trace:"):
-            yield (
-                f"{key}.in_turn: expected a target that is a [[proc]] with a `count`, and 'trace:EVENT@PROCESS' in `on`"
-            )
+            yield (f"{key}.in_turn: `target` must be a [[proc]] with a `count`, and `on` must be 'trace:EVENT@PROCESS'")
     elif fault.do in LINK_VERBS:
         yield from _link_errors(f"{key}.target", fault, known)
     elif (unknown := _unknown_target(fault.target, known)) is not None:
@@ -209,7 +207,7 @@ def _trigger_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     if not 0 <= fault.hold < fault.nth and fault.hold is not True:
         yield f"{key}.hold: expected true, or a number below nth ({fault.nth})"
     if not at_failpoint and fault.where and fault.do not in RESPONSE_VERBS:
-        yield f"{key}.where: requires a failpoint trigger, drop_response or hold_response"
+        yield f"{key}.where: requires a failpoint trigger, or a drop_response or hold_response fault"
     for name, number in (("nth", fault.nth), ("hits", fault.hits)):
         if number < 1:
             yield f"{key}.{name}: expected 1 or more, not {number}"
@@ -228,7 +226,7 @@ def _field_errors(key: str, fault: Fault) -> Iterator[str]:
     if fault.where and fault.nth > 1:
         yield f"{key}.nth: must be 1 when `where` is set"
     if fault.do in _SIGNAL_FAULTS and fault.where and (fault.hits, *map(len, fault.where.values())) != (1, 1):
-        yield f"{key}.where: expected one value and one hit, because {fault.do} happens only once"
+        yield f"{key}.where: expected one value and `hits = 1`, because a {fault.do} fault is injected only once"
     if not 0 <= fault.percent <= 100:
         yield f"{key}.percent: expected 0 to 100"
 
@@ -250,10 +248,10 @@ def _link_errors(key: str, fault: Fault, known: SpecNames) -> Iterator[str]:
     elif crossing.isdisjoint(breakable_pairs(known.links, known.groups, known.peers)):
         yield (
             f"{key}: no link in {fault.target!r} supports faults; "
-            "expected a [[link]] of this spec, or servers of one built-in cluster"
+            "add a [[link]] table for it, or name servers of the same built-in cluster"
         )
     elif fault.do == "loss" and any(one.pairs & crossing for one in proxies if one.dst not in known.processes):
-        yield f"{key}: a byte stream cannot lose messages; use 'partition', 'latency' or 'reset'"
+        yield f"{key}: loss is not supported on a TCP connection to a server; use 'partition', 'latency' or 'reset'"
 
 
 def _unknown_target(target: str, known: SpecNames) -> str | None:

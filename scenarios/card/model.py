@@ -387,7 +387,7 @@ def _duplicate_errors(part: str, names: Iterable[str]) -> Iterator[str]:
 def _setting_spec_errors(key: str, setting: SettingSpec, report: SeedRow) -> Iterator[str]:
     boolean_values = {value for value in setting.values if value.strip().lower() in ON_OFF_WORDS}
     if len(boolean_values) == 2 and boolean_values not in _BOOLEAN_VALUE_PAIRS:
-        yield f"{key}.values: values are compared literally; use off and on, not {' and '.join(sorted(boolean_values))}"
+        yield f"{key}.values: a boolean setting must use off and on, not {' and '.join(sorted(boolean_values))}"
     for variant in ("broken", "canonical"):
         if setting.value_in(variant) not in setting.values:
             yield f"{key}.{variant}: {setting.value_in(variant)!r} is not one of {', '.join(setting.values)}"

@@ -49,7 +49,7 @@ def read_trigger(text: str) -> Trigger:
 
 def unknown_setting_error(key: str, setting: str, known: Collection[str]) -> str:
     """Format the error for a `SETTING=VALUE` at `key` that is not among `known`."""
-    return f"{key}: {setting!r} is not a SETTING=VALUE of this spec{did_you_mean(setting, known)}"
+    return f"{key}: unknown setting or value in {setting!r}{did_you_mean(setting, known)}"
 
 
 def duration_errors(key: str, duration: DurationSpec, settings: Container[str]) -> Iterator[str]:

@@ -131,7 +131,7 @@ def _argument_errors(key: str, proc: Proc, settings: Mapping[str, Any], live_set
         if value[1:] in live_settings:
             yield (
                 f"{key}.args.{name}: {value[1:]} is a live setting, but arguments are read only at startup; "
-                "use process.toggle()"
+                "read it with process.setting() instead"
             )
     for name in proc.calm.keys() - proc.args.keys():
-        yield f"{key}.calm.{name}: must override a key of `args`{did_you_mean(name, proc.args)}"
+        yield f"{key}.calm.{name}: cannot override a key that is not in `args`{did_you_mean(name, proc.args)}"

@@ -59,6 +59,9 @@ _SOURCE = re.compile(r"(ledger|history|trace)(?:/([a-z][a-z0-9]{0,11}))?:([A-Za-
 TEST = re.compile(r"(>=|<=|==|!=|>|<) ?(\S.*)\Z")
 _FIELD = re.compile(r"\{([a-z_]+)\}")
 _SHOW = re.compile(r"count\Z|(sum|newest|each|words) ([a-z_]+)\Z|repeats( [a-z_]+)+\Z|[a-z_]+\Z")
+_SOURCE_SYNTAX = (
+    "expected FOLDER:KIND or FOLDER/PROCESS:KIND, where FOLDER is ledger, history or trace, and PROCESS is in this spec"
+)
 # Record directory -> the field that holds a record's kind.
 KINDS = {"ledger": "kind", "history": "type", "trace": "event"}
 
@@ -356,7 +359,7 @@ def _column_errors(key: str, column: Column, processes: tuple[str, ...], *, has_
     if column.until and read_measure(column)[0] != "newest":
         yield f"{key}.until: requires `show` to be a field name"
     if not has_row_field:
-        yield f"{key}.row: missing; set it or view.rows to the field that identifies a row"
+        yield f"{key}.row: required unless view.rows is set; expected the record field that identifies a row"
     if not _SHOW.match(column.show):
         yield (
             f"{key}.show: expected 'count', 'sum FIELD', 'each FIELD', 'words FIELD', 'repeats FIELD …' or a field, "
@@ -380,4 +383,4 @@ def source_errors(key: str, text: str, processes: tuple[str, ...]) -> Iterator[s
     """Yield an error if `text` is not a valid record source, or names a process that is not in `processes`."""
     match = _SOURCE.match(text)
     if match is None or (match[2] and match[2] not in processes):
-        yield f"{key}: expected 'ledger|history|trace[/PROCESS]:KIND' naming a process in this spec, not {text!r}"
+        yield f"{key}: invalid record source {text!r}; {_SOURCE_SYNTAX}"

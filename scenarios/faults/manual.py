@@ -76,7 +76,7 @@ class ManualFaults:
                 self._require_state(editor, ("up",))
                 self._send(editor, control.Type(text))
                 self._timeline.log.log_manual_action("type", editor, now_ns() // 1_000)
-                return f"{editor} types {text}"
+                return f"typed into {editor}: {text}"
         result = self._links.execute(command)
         if not result:
             result = self._timeline.clocks.execute(
@@ -84,7 +84,9 @@ class ManualFaults:
             )
         if result:
             return result
-        raise UsageError(f"{type(command).__name__.lower()} is not available in an incident run; use {VERBS}")
+        raise UsageError(
+            f"{type(command).__name__.lower()} is not available in an incident run; available commands: {VERBS}"
+        )
 
     def _skewable_processes(self) -> set[str]:
         return {
@@ -126,7 +128,7 @@ class ManualFaults:
     def _heal(self, command: Heal) -> str:
         """End the manual link and clock faults of the targets, and resume any paused targets."""
         if command.ids:
-            raise UsageError("faults in an incident run have no IDs: use heal all, or heal PROCESS")
+            raise UsageError("faults in an incident run have no IDs; use 'heal all' or 'heal PROCESS'")
         results = [self._links.heal(command.targets), self._timeline.clocks.heal(command.targets)]
         states = sorted(self._processes.states.items())
         paused = [

@@ -81,7 +81,7 @@ class ManualLinkFaults:
         if request.pairs.isdisjoint(self._link_faults.pairs):
             raise UsageError(f"{described}: none of these links supports faults{self._breakable_links_hint()}")
         if request.chance and request.pairs & self._link_faults.pairs & self._streams:
-            raise UsageError(f"{described}: a byte stream cannot lose messages; use partition or latency")
+            raise UsageError(f"{described}: loss is not supported on a TCP connection; use partition or latency")
         step = self._step(request)
         self._active.append((step, request.pairs))
         self._link_faults.begin(step, request.pairs)

@@ -97,10 +97,10 @@ class _ServerConnection(FramedConnection[Call]):
         self._open_connections.discard(self)
 
     def received(self, message: Call) -> None:
-        if message.method not in self._methods or self._in_flight == IN_FLIGHT_MAX:
-            raise ProtocolError(
-                f"cannot call {message.method!r}: unknown method, or {IN_FLIGHT_MAX} calls already in flight"
-            )
+        if message.method not in self._methods:
+            raise ProtocolError(f"unknown RPC method {message.method!r}")
+        if self._in_flight == IN_FLIGHT_MAX:
+            raise ProtocolError(f"cannot call {message.method!r}: too many calls in flight (limit {IN_FLIGHT_MAX})")
         self._in_flight += 1
         response = self._respond(message)
         try:

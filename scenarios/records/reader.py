@@ -287,7 +287,7 @@ class Records:
         except (RejectedFile, DocumentError) as error:
             raise RecordsBroken(name, error.reason) from None
         if content.count(b"\n") + content.count(b"\r") > RUN_FILE_LINES_MAX:
-            raise RecordsBroken(name, f"more than the limit of {RUN_FILE_LINES_MAX:,} lines")
+            raise RecordsBroken(name, f"exceeds the limit of {RUN_FILE_LINES_MAX:,} lines")
         return content
 
 

@@ -17,6 +17,7 @@ from cluster.backends.etcd.policy import lease_ms
 from cluster.backends.group import INSTALLED_PROGRAMS
 from cluster.backends.probe import ProbeRequest, probe_backends
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.card.aliases import standard_value
 from scenarios.card.backends import Backend, needed_backends, options, server_names
 from scenarios.card.faults import LINK_VERBS, Fault
 from scenarios.card.links import crossing_pairs, read_sides
@@ -85,7 +86,7 @@ def check_servers_can_freeze(spec: IncidentSpec, settings: Mapping[str, str], ur
     for name, backend in needed_backends(spec.backend, settings).items():
         if name in urls and substitute_program(backend, urls[name]) in ("", "etcd"):
             raise UsageError(
-                f"--backend {name}: a manual run freezes all servers, but these servers cannot be frozen; "
+                f"--backend {name}: a manual run must freeze its servers, which is not possible with this backend; "
                 "omit --backend"
             )
 
@@ -98,7 +99,7 @@ def check_external_servers(spec: IncidentSpec, settings: Mapping[str, str], urls
             required = (
                 "the built-in Raft cluster"
                 if program
-                else f"servers that the run starts{_substitute_hint(spec, settings, name)}"
+                else f"servers that faultline starts itself{_substitute_hint(spec, settings, name)}"
             )
             raise UsageError(f"--backend {name}: {feature} requires {required}")
 
@@ -118,7 +119,7 @@ def _unsupported_features(spec: IncidentSpec, values: Mapping[str, str], name: s
         # The members of a substitute program communicate over byte streams, which cannot drop single messages.
         possible = program and not (fault.do == "loss" and backend.kind in PEERS)
         if not possible and _targets_servers(fault, name, server_names(name, backend)):
-            yield f"fault[{i}] of {spec.slug} ({fault.do})"
+            yield f"fault[{i}] of {spec.slug} ({standard_value(fault.do)})"
 
 
 def _substitute_hint(spec: IncidentSpec, settings: Mapping[str, str], name: str) -> str:

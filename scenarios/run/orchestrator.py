@@ -216,7 +216,7 @@ class Orchestrator:
         self._record_phase("servers")
         for name in self._environment.proxies.names:  # first, because one server may be a client of another
             self._start_process(name, APP, self._environment.proxies.args(name))
-        await self._wait_until_empty(lambda: self._started - self._ready, "is not ready")
+        await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
         await self._open_servers(tasks)
         self._record_phase("processes")
         first = [proc for proc in self._spec.proc if not proc.start_on]
@@ -224,13 +224,13 @@ class Orchestrator:
         for group in ([proc for proc in first if not proc.client], [proc for proc in first if proc.client]):
             for proc in group:
                 self._start(proc)
-            await self._wait_until_empty(lambda: self._started - self._ready, "is not ready")
+            await self._wait_until_empty(lambda: self._started - self._ready, "did not become ready")
         wanted = {f"{arm.failpoint}@{name}" for name in sorted(self._started) for arm in self._arm(name)}
-        await self._wait_until_empty(lambda: wanted - self._armed, "is not armed")
+        await self._wait_until_empty(lambda: wanted - self._armed, "could not be armed")
         await self._wait_for_go()
         self._timeline.set_up()
         await self._wait_while(lambda: self.freezer.has_question)
-        await self._wait_until_empty(lambda: self._timeline.pending_at_start, "is not active")
+        await self._wait_until_empty(lambda: self._timeline.pending_at_start, "did not take effect")
         self._workload_started = True
         self._record_phase("running")
         self._timeline.start()
@@ -254,7 +254,7 @@ class Orchestrator:
         for name in servers.names:
             self._launch(name)
             tasks.create_task(self._wait_for_server(name))
-        await self._wait_until_empty(lambda: {*servers.names} - self._ready, "is not responding")
+        await self._wait_until_empty(lambda: {*servers.names} - self._ready, "did not respond")
 
     async def _wait_for_server(self, name: str) -> None:
         await self._environment.servers.wait_until_serving(name)
@@ -355,7 +355,7 @@ class Orchestrator:
                     self._state_changed.clear()
                     await self._state_changed.wait()
         except TimeoutError:
-            self._fail(f"{', '.join(sorted(pending()))} {problem} after {timeout_s:.0f} s")
+            self._fail(f"{', '.join(sorted(pending()))} {problem} within {timeout_s:.0f} s")
         if self._failure:
             raise _RunEnded
 

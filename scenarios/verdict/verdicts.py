@@ -176,7 +176,7 @@ def _verify_unlocked(run_dir: Path) -> Outcome:
         stored, computed = (
             f"{outcome.verdict} (violations: {outcome.violations.count})" for outcome in (original, recomputed)
         )
-        mismatch = f"{VERDICT} has {stored}, but the records give {computed}"
+        mismatch = f"the stored verdict in {VERDICT} is {stored}, but the recomputed verdict is {computed}"
         return msgspec.structs.replace(recomputed, verdict="ERROR", why=mismatch)
     return recomputed
 

@@ -22,7 +22,7 @@ from tests.scenarios.card.test_model import TEXT
         (
             "ledger/payd:charged by",
             "ledger/paid:charged by",
-            "is: expected 'ledger|history|trace[/PROCESS]:KIND' naming a process in this",
+            "is: invalid record source",
         ),
         ("payd:charged by", "payd:charged where cents by", "is: expected a condition such as 'left > 0', not 'cents'"),
         ('when = "> 0"', 'when = "often"', "when: expected a comparison with a number such as '> 1', not 'often'"),

@@ -39,7 +39,7 @@ from tests.scenarios.card.test_model import TEXT
         (
             'on = "ledger/payd:rejected"',
             'on = "ledger/paid:rejected"',
-            "demo.say[4].on: expected 'ledger|history|trace[/PROCESS]:KIND'",
+            "demo.say[4].on: invalid record source",
         ),
         ("{number} customers", "{nummer} customers", "demo.say[3].says: expected {number} or {bad}, not {nummer}"),
     ],

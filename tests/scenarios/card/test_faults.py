@@ -93,7 +93,7 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
         ('do = "slow"\ntarget = "w1 | redis"\nat_ms = 1', ".delay_ms: required for latency"),
         ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1', ".percent: required for loss"),
         ('do = "loss"\ntarget = "w1 | payd"\nat_ms = 1\npercent = 101', ".percent: expected 0 to 100"),
-        ('do = "loss"\ntarget = "w1 | redis"\nat_ms = 1\npercent = 1', ".target: a byte stream cannot lose messages"),
+        ('do = "loss"\ntarget = "w1 | redis"\nat_ms = 1\npercent = 1', ".target: loss is not supported"),
         (
             'do = "drop_response"\ntarget = "w1 > payd"\nat_ms = 0',
             ".where: required for drop_response; expected { FIELD = [VALUES] }",
@@ -120,10 +120,10 @@ def test_valid_faults_and_links_are_accepted(fault: str) -> None:
         ),
         (
             'do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "watchdog=yes"',
-            ".when: 'watchdog=yes' is not a SETTING=VALUE of this spec",
+            ".when: unknown setting or value in 'watchdog=yes'",
         ),
         ('do = "kill"\ntarget = "w1"\nat_ms = 1\nwhen = "fencing=on"', ".when: 'fencing' differs between the variants"),
-        (f'{AT_LINE}do = "pause"\nwhere = {{ a = ["b", "c"] }}', ".where: expected one value and one hit"),
+        (f'{AT_LINE}do = "pause"\nwhere = {{ a = ["b", "c"] }}', ".where: expected one value and `hits = 1`"),
         (f'{AT_LINE}do = "delay"\nwhere = {{ a = ["b"] }}\nnth = 2', ".nth: must be 1 when `where` is set"),
     ],
 )

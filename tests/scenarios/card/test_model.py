@@ -41,7 +41,7 @@ TEXT = FILE.read_text(encoding="utf-8")
         (
             'name = "fraud"',
             'name = "fraud"\nwhen = "lock=raf"',
-            "proc[0].when: 'lock=raf' is not a SETTING=VALUE of this spec",
+            "proc[0].when: unknown setting or value in 'lock=raf'",
         ),
         ("worker.holds_all@w1", "worker.holds_all@w3", "proc[3].start_on: expected 'trace:EVENT@PROCESS'"),
         ('fixed = "on"', 'fixed = "yes"', "toggle[0].fixed: 'yes' is not one of off, on"),
@@ -63,7 +63,7 @@ TEXT = FILE.read_text(encoding="utf-8")
         (
             "args = { check_ms = 300 }",
             "args = { check_ms = 300 }\ncalm = { chek_ms = 0 }",
-            "proc[0].calm.chek_ms: must override",
+            "proc[0].calm.chek_ms: cannot override",
         ),
         ('name = "fraud"', 'name = "kv2"', "backend.kv: the name 'kv2' is already used"),
         (
@@ -90,23 +90,23 @@ TEXT = FILE.read_text(encoding="utf-8")
         (
             'when = "lock=redis"',
             'when = "lock=radis"',
-            "backend.redis.when: 'lock=radis' is not a SETTING=VALUE of this spec",
+            "backend.redis.when: unknown setting or value in 'lock=radis'",
         ),
         ("count = 5", "count = 0", "backend.redlock.count: expected 1 to 9"),
         (
             'fencing = "on" }\nwhy',
             'fenzing = "on" }\nwhy',
-            "conflict[0].toggles: 'fenzing=on' is not a SETTING=VALUE of this spec",
+            "conflict[0].toggles: unknown setting or value in 'fenzing=on'",
         ),
         (
             'values = ["off", "on"]',
             'values = ["off", "ON"]',
-            "toggle[0].values: values are compared literally; use off and on",
+            "toggle[0].values: a boolean setting must use off and on",
         ),
         (
             'values = ["off", "on"]',
             'values = ["false", "on"]',
-            "toggle[0].values: values are compared literally; use off and on",
+            "toggle[0].values: a boolean setting must use off and on",
         ),
         ("at_least = 10", "at_least = -10", "verdict: at_least must be 1 or more"),
         ('name = "fraud"', 'name = "fraud"\ncount = 65', "proc[0].count: expected at most 64"),
@@ -330,7 +330,7 @@ def test_replicated_process_and_rolling_fault_are_expanded() -> None:
 def test_rolling_fault_requires_several_processes(old: str, new: str) -> None:
     wrong = MANY.strip().replace(old, new)
     with pytest.raises(
-        UsageError, match=r"fault\[0\]\.(in_turn: expected a target that is a \[\[proc\]\] with a `count`|target)"
+        UsageError, match=r"fault\[0\]\.(in_turn: `target` must be a \[\[proc\]\] with a `count`|target)"
     ):
         parse_spec(TEXT.replace('[[proc]]\nname = "payd"', wrong), "f")
 
@@ -368,7 +368,7 @@ def test_link_requires_both_ends_and_its_condition() -> None:
     assert links("lock=raft", "fencing=on") == [("w1", "payd"), ("w2", "payd"), ("w1", "fraud")]
     with pytest.raises(
         UsageError,
-        match=r"link\[1\]\.when: 'lock=rafts' is not a SETTING=VALUE of this spec \(did you mean 'lock=raft'",
+        match=r"link\[1\]\.when: unknown setting or value in 'lock=rafts' \(did you mean 'lock=raft'",
     ):
         parse_spec(text.replace('when = "lock=raft"\n\n[[link]]', 'when = "lock=rafts"\n\n[[link]]'), "f")
 

@@ -23,9 +23,13 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         (
             'of = "ledger/payd:charged"\nshow',
             'of = "payd"\nshow',
-            "view.column[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'",
+            "view.column[2].of: invalid record source",
         ),
-        ('of = "ledger/payd:charged"\nshow', 'of = "ledger/payed:charged"\nshow', "view.column[2].of: expected"),
+        (
+            'of = "ledger/payd:charged"\nshow',
+            'of = "ledger/payed:charged"\nshow',
+            "view.column[2].of: invalid record source",
+        ),
         (
             'show = "caller"',
             'show = "sum of all"',
@@ -43,7 +47,7 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
             'rows = "order"\ntexts = "charge"',
             "view.texts: 'charge' is not the title of a column (did you mean 'charges'?)",
         ),
-        ('rows = "order"', "", "view.column[0].row: missing; set it or view.rows"),
+        ('rows = "order"', "", "view.column[0].row: required unless view.rows is set"),
         ('bad = "> 1"', 'same_as = "charge"', "view.column[3].same_as: 'charge' is not the title of another column"),
         ('process = "w1"\nopens', 'process = "w9"\nopens', "window.process: unknown process 'w9'"),
         (
@@ -54,9 +58,9 @@ RACKS = (ROOT / "membership/seed_bootstrap/incident.toml").read_text(encoding="u
         (
             "[window]",
             '[[view.curve]]\ntitle = "c"\nof = "payd"\nshow = "cents"\nfull = 1\n[window]',
-            "view.curve[0].of: expected",
+            "view.curve[0].of: invalid record source",
         ),
-        ('closes = "history/w1:invoke"', 'closes = "invoke"', "window.closes: expected"),
+        ('closes = "history/w1:invoke"', 'closes = "invoke"', "window.closes: invalid record source"),
     ],
 )
 def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None:
@@ -73,7 +77,7 @@ def test_invalid_view_error_names_the_key(old: str, new: str, said: str) -> None
         (
             'of = "trace:store.up"',
             'of = "store.up"',
-            "view.column[0].stage[2].of: expected 'ledger|history|trace[/PROCESS]:KIND'",
+            "view.column[0].stage[2].of: invalid record source",
         ),
         (
             'title = "state"',

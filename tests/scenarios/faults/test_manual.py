@@ -188,8 +188,8 @@ def test_setting_change_is_logged_immediately(tmp_path: Path) -> None:
         ([], "heal w1", "nothing to heal: no process is paused and no manual fault is active"),
         (["stopped"], "pause w1", "w1 is paused"),
         (["exited"], "crash w1", "w1 is down"),
-        ([], "heal 1", "faults in an incident run have no IDs: use heal all, or heal PROCESS"),
-        ([], "transfer w1", f"transfer is not available in an incident run; use {VERBS}"),
+        ([], "heal 1", "faults in an incident run have no IDs; use 'heal all' or 'heal PROCESS'"),
+        ([], "transfer w1", f"transfer is not available in an incident run; available commands: {VERBS}"),
     ],
 )
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, before: list[str], text: str, said: str) -> None:

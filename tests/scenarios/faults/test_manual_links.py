@@ -130,7 +130,7 @@ def test_restarted_edge_receives_the_active_rules(tmp_path: Path) -> None:
             "hold-response w1 > redis 1s",
             "hold-response w1 > redis: this link has no RPC proxy; supported links: w1 > payd",
         ),
-        ("loss redis 20%", "loss redis: a byte stream cannot lose messages; use partition or latency"),
+        ("loss redis 20%", "loss redis: loss is not supported on a TCP connection; use partition or latency"),
     ],
 )
 def test_invalid_command_is_rejected_in_one_line(tmp_path: Path, text: str, said: str) -> None:

@@ -18,13 +18,13 @@ from scenarios.kit.proxy_responses import ResponseFaults
 from scenarios.lines import LineFile
 from scenarios.records import Records
 
-WAY = ("checkout", "payd")
-RUN = incident_dialect(WAY, {})
+LINK = ("checkout", "payd")
+RUN = incident_dialect(LINK, {})
 
 
 class Proxy:
     name = "x1"
-    pairs = frozenset({WAY, WAY[::-1]})
+    pairs = frozenset({LINK, LINK[::-1]})
 
     def __init__(self) -> None:
         self.rules: dict[Pair, LinkRule] = {}
@@ -46,9 +46,9 @@ class Run:
         )
         self.timeline = Timeline(faults, {}, 1.0, LineFile(root / "faults.jsonl"), actuators)
         self.hand = ManualLinkFaults(
-            self.timeline.links, self.timeline.create_manual_step, lambda word: (word,), frozenset(), frozenset({WAY})
+            self.timeline.links, self.timeline.create_manual_step, lambda word: (word,), frozenset(), frozenset({LINK})
         )
-        self.answer_faults = ResponseFaults()
+        self.response_faults = ResponseFaults()
 
     def obey(self, text: str) -> str:
         said = self.hand.execute(parse(text, RUN))
@@ -57,11 +57,11 @@ class Run:
 
     def applied(self) -> None:
         self.timeline.applied("x1", self.proxy.version)
-        self.answer_faults.set_faults(self.proxy.rules.get(WAY, LinkRule(LinkFault(*WAY))).answers)
+        self.response_faults.set_faults(self.proxy.rules.get(LINK, LinkRule(LinkFault(*LINK))).answers)
 
     def call(self, number: int, **args: str) -> float | None:
         """Return how long the call's response is held: 0 if it is dropped, None if it passes."""
-        caught = self.answer_faults.claim(Call(number, "charge", args))
+        caught = self.response_faults.claim(Call(number, "charge", args))
         if caught is None:
             return None
         self.timeline.on_response_fault(caught.fault.step, caught.value)

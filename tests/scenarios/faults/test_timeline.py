@@ -47,23 +47,23 @@ class Kernel:
         return True
 
 
-class Edge:
+class FakeInjector:
     """A fake edge between w1 and redis that records its rules, and sets an event when they are cleared."""
 
     name = "x1"
     pairs = frozenset({("w1", "redis"), ("redis", "w1")})
 
     def __init__(self) -> None:
-        self.told: list[tuple[int, dict[Pair, LinkRule]]] = []
+        self.applied_rules: list[tuple[int, dict[Pair, LinkRule]]] = []
         self.healed = asyncio.Event()
 
     def apply(self, version: int, rules: Mapping[Pair, LinkRule]) -> None:
-        self.told.append((version, dict(rules)))
+        self.applied_rules.append((version, dict(rules)))
         if not rules:
             self.healed.set()
 
 
-def timeline_of(kernel: Kernel, tmp_path: Path, *faults: Fault, injector: Edge | None = None) -> Timeline:
+def timeline_of(kernel: Kernel, tmp_path: Path, *faults: Fault, injector: FakeInjector | None = None) -> Timeline:
     actuators = Actuators(kernel.signal, kernel.restart, (injector,) if injector else ())
     return Timeline(faults, {"ttl_ms": "5", "crash": "off"}, 1.0, LineFile(tmp_path / "faults.jsonl"), actuators)
 
@@ -257,32 +257,32 @@ async def test_step_disabled_by_settings_is_skipped_without_renumbering(tmp_path
 
 
 async def test_partition_begins_and_ends_when_its_edge_confirms(tmp_path: Path) -> None:
-    injector = Edge()
+    injector = FakeInjector()
     timeline = timeline_of(Kernel(), tmp_path, CUT, injector=injector)
     timeline.on_trace_event("lock.acquired", "w2")
     assert phases(tmp_path) == []
-    [(version, rules)] = injector.told
+    [(version, rules)] = injector.applied_rules
     assert set(rules) == injector.pairs
     assert all(rule.fault.cut for rule in rules.values())
     timeline.applied("x1", version)
     assert phases(tmp_path) == [(0, "landed")]
     await injector.healed.wait()
-    timeline.applied("x1", injector.told[-1][0])
+    timeline.applied("x1", injector.applied_rules[-1][0])
     assert phases(tmp_path) == [(0, "landed"), (0, "ended")]
     assert Records(tmp_path).faults()[0]["who"] == ["x1"]
 
 
 async def test_link_stays_partitioned_until_the_last_partition_ends(tmp_path: Path) -> None:
-    injector = Edge()
+    injector = FakeInjector()
     timeline = timeline_of(
         Kernel(), tmp_path, CUT, Fault(on="trace:lock.acquired@w2", do="cut", target="w1 > redis"), injector=injector
     )
     timeline.on_trace_event("lock.acquired", "w2")
-    timeline.applied("x1", injector.told[-1][0])  # the last version counts for both
+    timeline.applied("x1", injector.applied_rules[-1][0])  # the last version counts for both
     assert phases(tmp_path) == [(0, "landed"), (1, "landed")]
     await passed(10)
-    assert {pair for pair, rule in injector.told[-1][1].items() if rule.fault.cut} == {("w1", "redis")}
-    timeline.applied("x1", injector.told[-1][0])
+    assert {pair for pair, rule in injector.applied_rules[-1][1].items() if rule.fault.cut} == {("w1", "redis")}
+    timeline.applied("x1", injector.applied_rules[-1][0])
     timeline.close()
     assert phases(tmp_path) == [(0, "landed"), (1, "landed"), (0, "ended"), (1, "ended")]
 
@@ -298,12 +298,12 @@ async def test_partition_of_an_unused_link_is_still_logged(
 
 
 def test_reset_is_instantaneous(tmp_path: Path) -> None:
-    injector = Edge()
+    injector = FakeInjector()
     timeline = timeline_of(
         Kernel(), tmp_path, Fault(on="trace:a@w2", do="reset", target="w1 > redis"), injector=injector
     )
     timeline.on_trace_event("a", "w2")
-    [(version, rules)] = injector.told
+    [(version, rules)] = injector.applied_rules
     assert {pair: rule.resets for pair, rule in rules.items()} == {("w1", "redis"): 1}
     timeline.applied("x1", version)
     timeline.close()

@@ -41,7 +41,7 @@ def card_with(fault: Fault) -> IncidentSpec:
 def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
     with pytest.raises(UsageError) as caught:
         check_external_servers(card_with(fault), RAFT, URLS)
-    said = f"--backend kv: fault[1] of stale-lock-holder ({fault.do}) requires servers that the run starts"
+    said = f"--backend kv: fault[1] of stale-lock-holder ({fault.do}) requires servers that faultline starts itself"
     assert str(caught.value) == f"{said} (try --backend kv=etcd)"
     check_external_servers(card_with(fault), RAFT, {})
     check_external_servers(card_with(fault), RAFT, {"kv": ("etcd",)})
@@ -59,7 +59,7 @@ def test_message_loss_is_rejected_for_a_substitute_program() -> None:
     lossy = card_with(Fault(do="loss", target="kv1 | kv2 kv3", at_ms=1, percent=3))
     with pytest.raises(UsageError, match=r"\(loss\) requires the built-in Raft cluster$"):
         check_external_servers(lossy, RAFT, {"kv": ("etcd",)})
-    with pytest.raises(UsageError, match=r"requires servers that the run starts$"):
+    with pytest.raises(UsageError, match=r"requires servers that faultline starts itself$"):
         check_external_servers(lossy, RAFT, URLS)
 
 

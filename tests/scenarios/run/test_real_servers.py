@@ -158,6 +158,6 @@ def test_faults_on_external_servers_are_rejected_before_the_run(
 ) -> None:
     wanted = needed_backends(card.backend, card.variant_settings(variant))
     urls = {name: (f"{backend.kind}://127.0.0.1:1",) * backend.count for name, backend in wanted.items()}
-    with pytest.raises(UsageError, match=r"requires servers that the run starts|cannot be replaced"):
+    with pytest.raises(UsageError, match=r"requires servers that faultline starts itself|cannot be replaced"):
         run(load(card.slug), RunOptions(variant, backends=urls), tmp_path)
     assert list(tmp_path.iterdir()) == []

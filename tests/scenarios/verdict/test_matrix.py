@@ -64,9 +64,9 @@ def test_quorum_cells_are_starred_when_r_plus_w_exceeds_n() -> None:
 
 
 def test_invalid_combination_is_skipped_with_a_reason() -> None:
-    left_out = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
-    assert list(left_out) == [("lock=redlock5", "fencing=on")]
-    assert load("stale-lock-holder").card.conflict[0].why in left_out["lock=redlock5", "fencing=on"]
+    skipped = {settings: why for settings, why in plan_runs(with_matrix("lock", "fencing")).items() if why}
+    assert list(skipped) == [("lock=redlock5", "fencing=on")]
+    assert load("stale-lock-holder").card.conflict[0].why in skipped["lock=redlock5", "fencing=on"]
 
 
 def test_spec_without_a_matrix_has_no_combinations() -> None:
@@ -135,5 +135,5 @@ def test_combination_without_a_verdict_shows_the_reason() -> None:
 @pytest.mark.parametrize("card", load_specs(), ids=lambda card: card.slug)
 def test_widest_table_fits_80_columns(card: IncidentSpec) -> None:
     rows = all_runs(card, "FAIL", 9_999, **dict.fromkeys(card.matrix.figures if card.matrix is not None else (), 9_999))
-    left_out = {name_of_run(settings): why for settings, why in plan_runs(card).items() if why}
-    assert max(map(len, format_matrix(rows, left_out, build_table(card, rows)).splitlines())) <= 80
+    skipped = {name_of_run(settings): why for settings, why in plan_runs(card).items() if why}
+    assert max(map(len, format_matrix(rows, skipped, build_table(card, rows)).splitlines())) <= 80

@@ -9,7 +9,7 @@ import pytest
 
 from scenarios.card.alerts import Alert, alert_errors
 from scenarios.records import Records
-from scenarios.verdict.metrics import EVALUATION_INTERVAL_NS, NS, AlertEvaluator, SourceRecord, find_fired_alerts
+from scenarios.verdict.metrics import EVALUATION_INTERVAL_NS, NS_PER_S, AlertEvaluator, SourceRecord, find_fired_alerts
 from tests.scenarios.run_dirs import write_lines
 from tests.scenarios.synthetic_runs import run_dir
 
@@ -18,7 +18,7 @@ def said(at_s: float, source: str, **fields: Any) -> SourceRecord:
     """Build a record, as in `said(1.5, "ledger/payd:charged", order="o1")`."""
     file, _, kind = source.partition(":")
     folder, _, process = file.partition("/")
-    return SourceRecord(round(at_s * NS), folder, process, kind, fields)
+    return SourceRecord(round(at_s * NS_PER_S), folder, process, kind, fields)
 
 
 def alert(measure: str, when: str = "> 0", **fields: Any) -> Alert:
@@ -79,18 +79,18 @@ def test_metric_value_after_ten_seconds(measure: str, records: list[SourceRecord
     watch = AlertEvaluator(alert(measure), 0)
     for record in records:
         watch.add(record)
-    assert watch.value(10 * NS) == value
+    assert watch.value(10 * NS_PER_S) == value
 
 
 def test_metric_can_be_relative_to_the_baseline() -> None:
     watch = AlertEvaluator(alert("count ledger:charged", "< -5", against="quiet"), 0, quiet=4)
     for record in CHARGED:
         watch.add(record)
-    assert watch.value(10 * NS) == -25
+    assert watch.value(10 * NS_PER_S) == -25
 
 
 def test_durations_are_independent_of_the_time_scale() -> None:
-    assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS) == 2
+    assert AlertEvaluator(alert("silence history:ok", "> 1"), 0, scale=4).value(8 * NS_PER_S) == 2
 
 
 def test_alert_fires_after_its_condition_has_lasted() -> None:
@@ -105,12 +105,15 @@ def test_alert_fires_after_its_condition_has_lasted() -> None:
 
 def test_alerts_are_read_from_a_run_directory(tmp_path: Path) -> None:
     charges = [
-        {"kind": "charged", "order": order, "mono_ns": at_s * NS} for order, at_s in (("o1", 2), ("o2", 3), ("o1", 4))
+        {"kind": "charged", "order": order, "mono_ns": at_s * NS_PER_S}
+        for order, at_s in (("o1", 2), ("o2", 3), ("o1", 4))
     ]
     root = run_dir(tmp_path / "run", "stale-lock-holder", "broken", {}, [], ledger_payd=charges)
     paged = alert("surplus ledger/payd:charged by order")
     assert find_fired_alerts([paged], Records(root)) == (), "nobody says when the run began"
-    write_lines(root / "phases.jsonl", [{"phase": "running", "mono_ns": NS}, {"phase": "ending", "mono_ns": 6 * NS}])
+    write_lines(
+        root / "phases.jsonl", [{"phase": "running", "mono_ns": NS_PER_S}, {"phase": "ending", "mono_ns": 6 * NS_PER_S}]
+    )
     assert [(one.name, one.at_s, one.says) for one in find_fired_alerts([paged], Records(root))] == [
         ("Paged", 3.0, "1 of them")
     ]

@@ -142,7 +142,7 @@ def _rewrite(name: str, change: Callable[[bytes], bytes]) -> Callable[[Path], ob
         ),
         (
             _rewrite("verdict.json", lambda text: text.replace(b'"FAIL"', b'"PASS"')),
-            "PASS (violations: 2), but the records give FAIL",
+            "PASS (violations: 2), but the recomputed verdict is FAIL",
         ),
         (lambda run_dir: (run_dir / "ledger" / "payd.jsonl").unlink(), "ledger/payd.jsonl: is missing"),
         (lambda run_dir: (run_dir / "trace" / "w3.jsonl").write_bytes(b""), "trace/w3.jsonl: was added"),
@@ -175,7 +175,7 @@ def test_unwritable_verdict_is_still_returned_with_a_warning(tmp_path: Path) -> 
     """As on a full disk: the records are complete, but the verdict file cannot be written."""
     made = stale_lock_run(tmp_path / "run", TWICE)
     (made / "verdict.json").mkdir()
-    outcome = runner._judge_and_seal(load("stale-lock-holder"), made, 1.0, "", ())
+    outcome = runner._compute_and_store_verdict(load("stale-lock-holder"), made, 1.0, "", ())
     assert (outcome.verdict, outcome.violations.count) == ("FAIL", 2)
     assert outcome.unwritten == f"cannot write {made}/verdict.json: Is a directory"
     assert f"  ! {outcome.unwritten}" in format_run(outcome).splitlines()
@@ -241,7 +241,7 @@ def test_a_pair_with_too_few_violations_says_so(tmp_path: Path) -> None:
     canonical = judged(stale_lock_run(tmp_path / "canonical", CURED, "on"))
     found = compare_pair(card, broken, canonical)
     assert (found.good, found.same_faults) == (False, True)
-    assert format_pair(found).endswith("✗ too few violations: 2, expected at least 10")
+    assert format_pair(found).endswith("✗ the broken run had 2 violations; expected at least 10")
     enough = compare_pair(card, replace(broken, violations=replace(broken.violations, count=10)), canonical)
     assert (enough.good, enough.why) == (True, "")
 
