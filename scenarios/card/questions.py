@@ -59,7 +59,7 @@ def build_questions(spec: IncidentSpec) -> Questions:
     """Build the questions. The fixes are the right one, at most one partial mitigation, and a few harmful actions."""
     drill = spec.drill
     causes = tuple(Answer(diagnosis.text, diagnosis.right, diagnosis.why_not) for diagnosis in drill.diagnosis)
-    remedies = (
+    fixes = (
         _answer(drill.right_actions[0], right=True),
         *(_answer(text, right=False) for text in (*drill.relieving[:1], *drill.harmful[:HARMFUL_MAX])),
     )
@@ -67,13 +67,13 @@ def build_questions(spec: IncidentSpec) -> Questions:
         promise=spec.seed.task,
         alerts=drill.alerts,
         causes=_ordered_by_hash(causes),
-        remedies=_ordered_by_hash(remedies),
+        remedies=_ordered_by_hash(fixes),
     )
     if spec.demo is None:
         return questions
-    guesses = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
+    outcomes = (Answer(spec.demo.right, right=True), *(Answer(text, right=False) for text in spec.demo.wrong))
     return msgspec.structs.replace(
-        questions, headline=spec.demo.headline, guess=spec.demo.question, guesses=_ordered_by_hash(guesses)
+        questions, headline=spec.demo.headline, guess=spec.demo.question, guesses=_ordered_by_hash(outcomes)
     )
 
 

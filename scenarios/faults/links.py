@@ -114,10 +114,10 @@ def values_of(fault: Fault) -> tuple[str, ...]:
 
 def _active_fault(step: Step, pairs: frozenset[Pair]) -> ActiveLinkFault:
     fault = step.fault
-    answers = None
+    response_fault = None
     if fault.do in RESPONSE_VERBS:
         hold_ms = step.ms if fault.do == "hold_response" else None
-        answers = ResponseFault(
+        response_fault = ResponseFault(
             step.index, next(iter(fault.where), ""), values_of(fault), fault.hits, fault.method, hold_ms
         )
-    return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, answers)
+    return ActiveLinkFault(step.index, fault.do, pairs, step.delay_ms, step.jitter_ms, fault.percent, response_fault)

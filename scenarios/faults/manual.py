@@ -68,10 +68,10 @@ class ManualFaults:
                 return self._heal(command)
             case Arm():
                 return self._arm(command)
-            case SetToggle(toggle=toggle, value=value):
-                self._change_setting(toggle, value)
-                self._timeline.log.log_manual_action("set", f"{toggle}={value}", now_ns() // 1_000)
-                return f"{toggle} set to {value}"
+            case SetToggle(toggle=setting, value=value):
+                self._change_setting(setting, value)
+                self._timeline.log.log_manual_action("set", f"{setting}={value}", now_ns() // 1_000)
+                return f"{setting} set to {value}"
             case Type(editor=editor, text=text):
                 self._require_state(editor, ("up",))
                 self._send(editor, control.Type(text))

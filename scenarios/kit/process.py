@@ -218,8 +218,8 @@ class _Connection(FramedConnection[RunnerMessage]):
                 self.go.set()
             case Finish():
                 self.run_ended.set()
-            case Set(toggle=toggle, value=value) if self._process is not None:
-                self._process.turn(toggle, value)
+            case Set(toggle=name, value=value) if self._process is not None:
+                self._process.turn(name, value)
             case Skew(skew_ms=skew_ms) if self._process is not None:
                 self._process.skew(skew_ms)
             case Arm() if self._process is not None:

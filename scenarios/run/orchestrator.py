@@ -320,11 +320,14 @@ class Orchestrator:
         return self._execute_manual(text)
 
     def _execute_manual(self, text: str) -> str:
-        hot = {setting.name: setting.values for setting in self._spec.toggle if setting.hot}
+        live_settings = {setting.name: setting.values for setting in self._spec.toggle if setting.hot}
         editors = tuple(proc.name for proc in self._spec.proc if proc.editor)
         return self._manual_faults.execute(
             parse(
-                text, incident_dialect(tuple(sorted(self._timeline.processes.states)), hot, self._failpoints, editors)
+                text,
+                incident_dialect(
+                    tuple(sorted(self._timeline.processes.states)), live_settings, self._failpoints, editors
+                ),
             )
         )
 

@@ -119,8 +119,8 @@ def _compute_and_store_verdict(
     """Compute and store the verdict. If an operator changed the run, add `-changed` to the name of its directory."""
     try:
         outcome = judge(incident, records, duration_s, failed, exits)
-    except RecordsBroken as broken:  # even the parameters are unreadable, so the directory was removed from outside
-        raise EnvironmentFailed(f"{records}/{broken}") from None
+    except RecordsBroken as damage:  # even the parameters are unreadable, so the directory was removed from outside
+        raise EnvironmentFailed(f"{records}/{damage}") from None
     if outcome.by_hand and not records.name.endswith(_CHANGED_SUFFIX):
         records = records.rename(records.with_name(records.name + _CHANGED_SUFFIX))
         outcome = msgspec.structs.replace(outcome, run_dir=str(records))

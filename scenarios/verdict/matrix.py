@@ -66,7 +66,7 @@ class Table(msgspec.Struct, frozen=True):
 
 def plan_runs(spec: IncidentSpec) -> dict[Settings, str]:
     """Return the settings of each run besides the two variants, with the reason to skip it ("" if none)."""
-    single = [(setting,) for toggle in spec.toggle for setting in _settings_unlike_broken(spec, toggle.name)]
+    single = [(change,) for setting in spec.toggle for change in _settings_unlike_broken(spec, setting.name)]
     both = (
         product(_settings_unlike_broken(spec, spec.matrix.rows), _settings_unlike_broken(spec, spec.matrix.columns))
         if spec.matrix is not None
@@ -126,9 +126,9 @@ def _cells(spec: IncidentSpec, rows: Sequence[Row]) -> Iterator[Cell]:
         changed = name_of_run(tuple(f"{name}={value}" for name, value in settings.items() if value != broken[name]))
         cell = Cell(row, column, changed, column in crossed.starred.get(row, ()))
         if (outcome := outcomes.get(changed)) is not None:
-            figures = {name: outcome.metrics[name] for name in crossed.figures if name in outcome.metrics}
+            metrics = {name: outcome.metrics[name] for name in crossed.figures if name in outcome.metrics}
             cell = msgspec.structs.replace(
-                cell, verdict=outcome.verdict, violations=outcome.violations.count, figures=figures
+                cell, verdict=outcome.verdict, violations=outcome.violations.count, figures=metrics
             )
         yield cell
 

@@ -66,13 +66,13 @@ def compare_pair(spec: IncidentSpec, broken: Outcome, fixed: Outcome) -> Pair:
     """Compare the runs of both variants. Runs with different faults prove nothing, whatever their verdicts."""
     same = _faults(broken) == _faults(fixed)
     failed = broken.verdict == "FAIL" and broken.violations.count >= spec.verdict.at_least
-    good = same and failed and fixed.verdict == "PASS"
+    as_expected = same and failed and fixed.verdict == "PASS"
     why = ""
     if not same and "ERROR" not in (broken.verdict, fixed.verdict):
         why = "the two runs had different faults and cannot be compared: see faults.jsonl in each run directory"
     elif (broken.verdict, fixed.verdict) == ("FAIL", "PASS") and not failed:
         why = f"the broken run had {_violations(broken.violations.count)}; expected at least {spec.verdict.at_least}"
-    return Pair(broken.slug, broken.seed, good, same, broken, fixed, why)
+    return Pair(broken.slug, broken.seed, as_expected, same, broken, fixed, why)
 
 
 def _faults(outcome: Outcome) -> list[dict[str, Any]]:
@@ -82,8 +82,8 @@ def _faults(outcome: Outcome) -> list[dict[str, Any]]:
 
 def check_case(case: Metamorphic, outcome: Outcome) -> Case:
     """Compare a run with the expectation of its metamorphic case."""
-    good = outcome.verdict == case.expect and outcome.violations.count >= case.min_v
-    return Case(case.name, case.why, case.expect, case.min_v, good, outcome)
+    as_expected = outcome.verdict == case.expect and outcome.violations.count >= case.min_v
+    return Case(case.name, case.why, case.expect, case.min_v, as_expected, outcome)
 
 
 # ---- text and JSON output
@@ -187,16 +187,16 @@ def format_report_row(row: ReportRow) -> str:
     return "\n".join([*lines, *_format_report(row.seed)])
 
 
-def _report_lines(seed: SeedRow) -> tuple[str, ...]:
-    return tuple(f"{name.capitalize()}: {getattr(seed, name)}" for name in ("situation", "task", "action", "result"))
+def _report_lines(report: SeedRow) -> tuple[str, ...]:
+    return tuple(f"{name.capitalize()}: {getattr(report, name)}" for name in ("situation", "task", "action", "result"))
 
 
-def _format_report(seed: SeedRow) -> list[str]:
-    lines = ["Original report", *map(_paragraph, _report_lines(seed))]
+def _format_report(report: SeedRow) -> list[str]:
+    lines = ["Original report", *map(_paragraph, _report_lines(report))]
     for title, points in (
-        ("Failure patterns", seed.patterns),
-        ("Recommended fix", seed.canonical),
-        ("Related reading", seed.real_world),
+        ("Failure patterns", report.patterns),
+        ("Recommended fix", report.canonical),
+        ("Related reading", report.real_world),
     ):
         lines += [title, *(f"  - {point}" for point in points)]
     return lines
@@ -271,11 +271,11 @@ def spec_sections(spec: IncidentSpec) -> Sections:
     )
 
 
-def _report_sections(seed: SeedRow) -> Sections:
+def _report_sections(report: SeedRow) -> Sections:
     return (
-        Section("report", "ORIGINAL REPORT", _report_lines(seed)),
-        Section("patterns", "FAILURE PATTERNS", seed.patterns),
-        Section("canonical", "RECOMMENDED FIX", seed.canonical),
+        Section("report", "ORIGINAL REPORT", _report_lines(report)),
+        Section("patterns", "FAILURE PATTERNS", report.patterns),
+        Section("canonical", "RECOMMENDED FIX", report.canonical),
     )
 
 

@@ -52,17 +52,17 @@ def judge(
     params = records.params()
     judgement = Judgement((), {}, {})
     why = failed
-    by_hand = tuple[str, ...]()
+    manual_actions = tuple[str, ...]()
     alerts = tuple[AlertFired, ...]()
     try:
-        by_hand = records.by_hand()
+        manual_actions = records.by_hand()
         for ledger in records.ledgers():
             records.ledger(ledger)
         if not failed:  # a partial run proves nothing
             judgement = incident.oracle.judge(records, params)
             alerts = find_fired_alerts(incident.card.drill.alert, records)
-    except RecordsBroken as broken:
-        why = why or str(broken)
+    except RecordsBroken as damage:
+        why = why or str(damage)
     except (KeyError, TypeError, ValueError, AttributeError) as error:  # a field is missing or has an unexpected type
         why = why or f"the oracle cannot read the records: {type(error).__name__}: {error}"
     coverage = by_key(params.slug, {**judgement.coverage, **judgement.cured, **judgement.finished})
@@ -80,7 +80,7 @@ def judge(
         duration_s=duration_s,
         run_dir=str(run_dir),
         why=why,
-        by_hand=by_hand,
+        by_hand=manual_actions,
         unexpected_exits=exits,
         alerts=alerts,
     )
@@ -188,8 +188,8 @@ def _first_broken_record(run_dir: Path) -> str:
         records.params()
         for ledger in records.ledgers():
             records.ledger(ledger)
-    except RecordsBroken as broken:
-        return str(broken)
+    except RecordsBroken as damage:
+        return str(damage)
     return ""
 
 

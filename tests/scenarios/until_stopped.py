@@ -25,7 +25,7 @@ from scenarios.run import runner
 from scenarios.run.orchestrator import Orchestrator
 from tui.cli import run as command_line
 
-_stopped, _until_done = ProcessFaults.stopped, Orchestrator._until_done
+_stopped, _wait_for_workload = ProcessFaults.stopped, Orchestrator._wait_for_workload
 
 
 def _tell(faults: ProcessFaults, process: str, at_us: int) -> Any:
@@ -39,7 +39,7 @@ def _fail(faults: ProcessFaults, process: str, at_us: int) -> Any:
 
 
 async def _until_late(orchestrator: Orchestrator) -> None:
-    await _until_done(orchestrator)
+    await _wait_for_workload(orchestrator)
     children = orchestrator._processes._children
     assert children is not None
     os.kill(children._pids["redis"], signal.SIGKILL)
@@ -65,7 +65,7 @@ class FullAfter(LineFile):
 if __name__ == "__main__":
     ProcessFaults.stopped = _fail if sys.argv[2:] == ["bug"] else _tell  # type: ignore[method-assign]
     if sys.argv[2:] == ["late"]:
-        Orchestrator._until_done = _until_late  # type: ignore[method-assign]
+        Orchestrator._wait_for_workload = _until_late  # type: ignore[method-assign]
     options = sys.argv[2:] if sys.argv[2:3] and sys.argv[2].startswith("--") else []
     if len(sys.argv) > 3 and not options:
         FullAfter.log, FullAfter.left = sys.argv[2], int(sys.argv[3])

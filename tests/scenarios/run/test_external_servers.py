@@ -7,6 +7,7 @@ import pytest
 
 from cluster.backends.probe import ProbeRequest, ProbeResult
 from cluster.core.errors import EnvironmentFailed, UsageError
+from scenarios.card.aliases import standard_value
 from scenarios.card.backends import Backend
 from scenarios.card.faults import Fault
 from scenarios.card.model import IncidentSpec
@@ -41,7 +42,8 @@ def card_with(fault: Fault) -> IncidentSpec:
 def test_fault_inside_external_servers_is_rejected(fault: Fault) -> None:
     with pytest.raises(UsageError) as caught:
         check_external_servers(card_with(fault), RAFT, URLS)
-    said = f"--backend kv: fault[1] of stale-lock-holder ({fault.do}) requires servers that faultline starts itself"
+    subject = f"fault[1] of stale-lock-holder ({standard_value(fault.do)})"
+    said = f"--backend kv: {subject} requires servers that faultline starts itself"
     assert str(caught.value) == f"{said} (try --backend kv=etcd)"
     check_external_servers(card_with(fault), RAFT, {})
     check_external_servers(card_with(fault), RAFT, {"kv": ("etcd",)})

@@ -13,7 +13,7 @@ import pytest
 from cluster.clock import lab_clock
 from cluster.workload import run_clock
 from scenarios.card.faults import Fault
-from scenarios.run import freeze as standstill
+from scenarios.run import freeze
 from scenarios.run.freeze import FreezeOptions, RunFreezer
 from tests.scenarios.faults.test_timeline import Kernel, timeline_of
 
@@ -42,7 +42,7 @@ async def _nothing() -> None:
 
 
 async def test_unanswered_prompt_times_out_and_injects_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(standstill, "ANSWER_TIMEOUT_S", 0.0)
+    monkeypatch.setattr(freeze, "ANSWER_TIMEOUT_S", 0.0)
     monkeypatch.setattr(run_clock._ProcessClock, "clock", None)
     lab_clock.create_clock_page(str(tmp_path / "clock"))
     timeline = timeline_of(Kernel(), tmp_path, Fault(on="trace:filled@w1", do="pause", target="w2", ms=5))
