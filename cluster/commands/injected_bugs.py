@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import msgspec
 
+from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
+
 
 class InjectedBug(msgspec.Struct, frozen=True):
     """An injectable bug.
@@ -34,11 +36,19 @@ INJECTED_BUGS = {
     "commit_old_terms_by_counting": InjectedBug(
         "commits entries of earlier terms by counting replicas (Figure 8 of the Raft paper)"
     ),
+    "count_stale_heartbeats": InjectedBug(
+        "counts an unchanged heartbeat in a gossip digest as a new one, so a crashed node is never suspected",
+        ("crash followers.1 for 8s",),
+    ),
     "credit_acks_to_wrong_follower": InjectedBug(
         "credits acks to the wrong follower, so entries commit without a quorum"
     ),
     "forget_vote_on_restart": InjectedBug(
         "forgets its vote on restart, so it can vote twice in one term", ("every 1s crash any 200ms",)
+    ),
+    "ignore_local_pause": InjectedBug(
+        "counts its own pause as silence of its peers, so it suspects healthy nodes when it resumes",
+        ("every 3s pause followers.1 for 2s",),
     ),
     "lease_outlives_election": InjectedBug(
         "keeps a lease past the next election, so a deposed leader serves stale reads"
@@ -48,6 +58,15 @@ INJECTED_BUGS = {
         "disables pre-vote: a node rejoining after a partition deposes a healthy leader",
         ("isolate followers.1 for 3s",),
     ),
+    "purge_tombstones_early": InjectedBug(
+        "drops gossip tombstones after one round and keeps no record of it, so a peer that missed one keeps the key",
+        ("isolate followers.1 for 3s",),
+        needs=(("key_workload_rounds", str(KEY_WORKLOAD_ROUNDS)),),
+    ),
     "retry_without_session": InjectedBug("retries without a client session, so a write can be applied twice"),
+    "reuse_generation": InjectedBug(
+        "keeps its gossip generation on restart, so peers ignore its heartbeats and keys as old",
+        ("crash followers.1 for 1s",),
+    ),
     "serve_reads_locally": InjectedBug("serves reads without confirming leadership, so they can be stale"),
 }

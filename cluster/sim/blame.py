@@ -9,8 +9,8 @@ from __future__ import annotations
 import msgspec
 
 from cluster.core.errors import UsageError
-from cluster.core.policy import RaftPolicy
-from cluster.sim.setup import STEPS_MAX, Setup, build_policy, sample_environment
+from cluster.core.policy import ClientPolicy
+from cluster.sim.setup import STEPS_MAX, Setup
 from cluster.sim.stepped_run import SteppedRun
 from cluster.telemetry.check_names import display_check
 
@@ -31,7 +31,7 @@ class Blame(msgspec.Struct, frozen=True):
 
 def can_blame(setup: Setup) -> bool:
     """Check whether the run has injected bugs and all of them can be fixed mid-run."""
-    return bool(setup.mistakes) and set(setup.mistakes) <= set(RaftPolicy.__struct_fields__)
+    return bool(setup.mistakes) and set(setup.mistakes).isdisjoint(ClientPolicy.__struct_fields__)
 
 
 def find_culprit_step(setup: Setup, invariant: str, found_at: int) -> Blame:
@@ -67,11 +67,7 @@ def _is_still_violated(setup: Setup, invariant: str, after: int) -> bool:
     """Check whether the invariant is still violated if the injected bugs are fixed at the end of step `after`."""
     simulation = SteppedRun(setup)
     simulation.advance(after)
-    world = simulation.world
-    world.policy = build_policy(msgspec.structs.replace(setup, mistakes=()), sample_environment(setup))
-    for host in world.hosts.values():
-        if host.replica is not None:
-            host.replica.retune(world.policy.raft)
+    simulation.world.tuner.fix_bugs()
     while not simulation.over:
         simulation.advance(STEPS_MAX)
     return simulation.violation is not None and simulation.violation.light == invariant

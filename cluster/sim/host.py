@@ -16,7 +16,17 @@ from traceback import extract_tb
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.core.clock import NodeClock
-from cluster.core.effects import FromClient, FromClients, Order, ReplicaInput, Report, SendGossip, SendPeer, SendReply
+from cluster.core.effects import (
+    FromClient,
+    FromClients,
+    Order,
+    ReplicaInput,
+    Report,
+    Retune,
+    SendGossip,
+    SendPeer,
+    SendReply,
+)
 from cluster.core.errors import FaultlineError, InvariantViolation
 from cluster.core.raft.ready import Froze, Persist, Persisted, Tick
 from cluster.core.replica import Replica
@@ -129,6 +139,7 @@ class Host:
         )
         self.take(_TICK)
         world.checker.check_state(self)  # check the recovered state before any message changes it
+        world.gossip_checker.check_host(self)
 
     def crash(self) -> None:
         """Kill the process. SIGKILL and power loss are modelled alike: unsynced writes may be lost."""
@@ -201,7 +212,7 @@ class Host:
             return False
         if not self.paused:
             self.take(input)
-        elif len(self._backlog) < BACKLOG_MAX or type(input) is Persisted:
+        elif len(self._backlog) < BACKLOG_MAX or type(input) in (Persisted, Retune):
             self._backlog.append(input)
             if self._world.turn_recorder is not None:
                 self._world.turn_recorder.keep_unread_message(self)

@@ -120,8 +120,8 @@ def _decode(text: str, name: str) -> Repro:
     setup = repro.setup
     if setup.script and "script_revision" not in stored.setup:
         setup = msgspec.structs.replace(setup, script_revision=1)
-    if setup.script and "gossip_rate_revision" not in stored.setup:
-        setup = msgspec.structs.replace(setup, gossip_rate_revision=1)
+    if "gossip_revision" not in stored.setup:
+        setup = msgspec.structs.replace(setup, gossip_revision=1)
     edited = bool(stored.setup_hash) and stored.setup_hash != _hash_setup(stored.setup)
     return msgspec.structs.replace(repro, setup=setup, edited=edited)
 

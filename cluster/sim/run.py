@@ -29,6 +29,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
         schedule: The faults applied before the violation, as script lines. Empty if there is no violation.
         violation: The first violation, detected at step `at_step`.
         unjudged: The reason why part of the client history could not be checked, or "".
+        gossip_cases: How many cases of each gossip and failure detector invariant were checked.
     """
 
     setup: Setup
@@ -47,6 +48,7 @@ class Outcome(msgspec.Struct, frozen=True, kw_only=True):
     refused: tuple[str, ...] = ()  # executions of script lines that were rejected or failed, with the reasons
     lines: tuple[LineResult, ...] = ()  # the result of every script line
     later_violation: Violation | None = None  # a safety violation that ended the script after a missed expectation
+    gossip_cases: dict[str, int] = {}
 
 
 def run(setup: Setup, run_listener: RunListener | None = None) -> Outcome:
@@ -104,4 +106,5 @@ def build_outcome(simulation: SteppedRun) -> Outcome:
         unjudged=world.checker.unchecked_reason,
         refused=world.script_run.refused if world.script_run is not None else (),
         lines=tuple(world.script_run.results.snapshot()) if world.script_run is not None else (),
+        gossip_cases=world.gossip_checker.exercised(),
     )

@@ -1,7 +1,7 @@
 """Checks a simulated run as it executes: feeds the monitors and the linearizability checker, and keeps the counters.
 
 The monitors are those of a live lab, but get more data here: besides the periodic samples, they see a node's state
-after every role change and vote.
+after every role change and vote. The gossip monitors are in `World.gossip_checker`, which takes its own samples.
 
 Invariants:
 - The first violation ends the run, because later behaviour proves nothing more.
@@ -12,12 +12,12 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
-from cluster.check.invariants import Monitors
+from cluster.check.invariants import MONITORS, Monitors
 from cluster.check.linearizability import LiveChecker
 from cluster.check.violation import Violation
-from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent
+from cluster.core.effects import AppliedDigest, LeaderCommitted, ReplicaEvent, VerdictChanged
 from cluster.core.raft.ready import (
     MembershipChanged,
     RoleChanged,
@@ -31,7 +31,7 @@ from cluster.core.types import Role
 from cluster.sim.counters import RunCounters
 from cluster.sim.hot_keys import generation_of_key
 from cluster.telemetry.control import SLOT_PREFIX, HistoryLine
-from cluster.telemetry.events import Event, NodeState, TermRun
+from cluster.telemetry.events import ClockGap, Event, FaultBegan, NodeReady, NodeState, TermRun, TuningChanged, Verdict
 from cluster.telemetry.node_state import build_node_state
 from cluster.telemetry.replica_events import to_telemetry_event
 
@@ -41,9 +41,19 @@ if TYPE_CHECKING:
 
 # The reports that a monitor reads. After those in `_REPORTS_WITH_STATE`, the node's full state is checked too.
 _MONITORED_REPORTS = frozenset(
-    {RoleChanged, VoteDecided, Truncated, StorageStalled, AppliedDigest, LeaderCommitted, MembershipChanged}
+    {
+        RoleChanged,
+        VoteDecided,
+        Truncated,
+        StorageStalled,
+        AppliedDigest,
+        LeaderCommitted,
+        MembershipChanged,
+        VerdictChanged,
+    }
 )
 _REPORTS_WITH_STATE = frozenset({RoleChanged, VoteDecided})
+_GOSSIP_MONITOR_EVENTS = frozenset({NodeReady, FaultBegan, ClockGap, Verdict, TuningChanged})
 _SNAPSHOTS = frozenset({SnapshotTaken, SnapshotInstalled})
 _TERM_RUNS_MAX = 12
 # Several generations of keys, so that even the slowest operation has finished when its key is dropped.
@@ -67,7 +77,7 @@ class RunChecker:
     def __init__(self, world: World, run_listener: RunListener | None = None) -> None:
         self._world = world
         self._run_listener = run_listener
-        self._monitors = Monitors()
+        self._monitors = Monitors([kind() for kind in MONITORS])
         self._feed = self._monitors.feed
         self._checker = LiveChecker()
         self._history_checks = (*self._monitors.handlers_of(HistoryLine), self._checker.feed)
@@ -95,6 +105,8 @@ class RunChecker:
         violations = self._feed(event)
         if violations:
             raise ViolationFound(violations[0])
+        if type(event) in _GOSSIP_MONITOR_EVENTS:
+            self._world.gossip_checker.check_event(cast("Event", event))
 
     def report(self, host: Host, report: ReplicaEvent) -> None:
         """Count a replica's report, and forward it as a telemetry event."""

@@ -15,7 +15,7 @@ from cluster.commands import Command, parse, parse_script
 from cluster.commands.quantities import write_duration
 from cluster.core.types import MS, SECOND, Micros
 from cluster.sim.rng import SeededRng
-from cluster.sim.setup import Setup, SimEnvironment
+from cluster.sim.setup import Setup, SimEnvironment, runs_gossip_checks
 
 TimedCommand = tuple[Micros, Command]
 # A generated fault is one or more commands, each with its delay after the start of the previous one.
@@ -40,12 +40,13 @@ def format_timed_command(timed: TimedCommand) -> str:
 
 def _generate_faults(setup: Setup, environment: SimEnvironment) -> Iterator[TimedCommand]:
     rng = SeededRng(setup.seed, "faults")
+    sequences = {**FAULT_SEQUENCES, "crash": _crash_or_outage} if runs_gossip_checks(setup) else FAULT_SEQUENCES
     now: Micros = _FIRST_US
     while True:
         now += rng.tailed_us(environment.gap_us)
         kind = rng.choice(environment.faults)
         at_us = now
-        for wait_us, text in FAULT_SEQUENCES[kind](_FaultGenerator(rng, setup.nodes, environment.fault_us)):
+        for wait_us, text in sequences[kind](_FaultGenerator(rng, setup.nodes, environment.fault_us)):
             at_us += wait_us
             yield at_us, parse(text)
         now = at_us
@@ -82,6 +83,13 @@ def _crash(generator: _FaultGenerator) -> FaultSequence:
         (generator.one_target(), generator.one_target(), generator.one_target(), generator.several_targets(), "all")
     )
     return [(0, f"crash {targets} {generator.lasting()}")]
+
+
+def _crash_or_outage(generator: _FaultGenerator) -> FaultSequence:
+    """Sometimes keep a node down for longer than any detector with the default settings may take to suspect it."""
+    if generator.rng.chance(0.2):
+        return [(0, f"crash {generator.node()} for {generator.rng.between(5, 8)}s")]
+    return _crash(generator)
 
 
 def _partition(generator: _FaultGenerator) -> FaultSequence:

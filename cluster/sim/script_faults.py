@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from cluster.sim.world import World
 
 SCRIPT_CLIENT = "script"
+NOTHING_TO_UNDO = "nothing to undo: the script has no active faults or tunings"
 # Called before faults end, with their numbers and with whether the command heals everything.
 BeforeHealing = Callable[[Sequence[int], bool], None]
 
@@ -33,10 +34,14 @@ def execute_immediate(
             before_healing([lease.id for lease in leases], heal == model.Heal())
             preconditions.check_heal(command, heal, leases)
             return _end_leases(world, leases, "healed")
+        case model.Tune():
+            return CommandResult(CommandOutcome.DONE, world.tuner.tune(command, client_name))
         case model.Undo():
+            if (reverted := world.tuner.undo(client_name)) is not None:
+                return CommandResult(CommandOutcome.DONE, reverted)
             lease = world.leases.newest_of(client_name)
             if lease is None:
-                raise UsageError("nothing to undo: the script has no active faults")
+                raise UsageError(NOTHING_TO_UNDO)
             before_healing([lease.id], False)
             return _end_leases(world, (lease,), "undone")
         case model.Restart():

@@ -57,6 +57,7 @@ _SUPPORTED = (
     | model.Transfer
     | model.GroupCommand
     | model.Rumour
+    | model.Tune
     | model.Put
     | model.Get
     | model.Workload

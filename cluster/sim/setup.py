@@ -15,8 +15,11 @@ from types import MappingProxyType
 import msgspec
 
 from cluster.commands.settings import check_bug_names, with_bugs
+from cluster.commands.tuning import Tuning, TuningChange, check_interval_fits_timeout, with_tuning
 from cluster.commands.words import did_you_mean
 from cluster.core.errors import UsageError
+from cluster.core.gossip.key_workload import KEY_WORKLOAD_ROUNDS
+from cluster.core.gossip.machine import DELTA_HEAD_BYTES_MAX
 from cluster.core.policy import DetectPolicy, GossipPolicy, Policy, RaftPolicy
 from cluster.core.types import MS, NODES_MAX, SECOND, Micros, NodeId
 from cluster.sim.rng import SeededRng
@@ -48,10 +51,17 @@ STEPS_MAX = 1_000_000_000
 CLIENTS_MAX = 1_000
 # The version of the script semantics. A repro without one was saved with revision 1, and replays only with those rules.
 SCRIPT_REVISION = 2
-# The version of the rule in `uses_live_gossip_rate`. In revision 1, `rumour` in a script did not select the live rate.
-GOSSIP_RATE_REVISION = 2
+# The version of the gossip rules. In revision 1, `rumour` did not select the live rate, and a schedule skipped it.
+GOSSIP_REVISION = 2
 _ELECTION_US_MIN: Micros = 3  # the heartbeat interval is a third of this, and must be positive
 _GOSSIP_US: Micros = SECOND
+_SLOW_DETECTOR = DetectPolicy(
+    std_floor_us=_GOSSIP_US * 3 // 10,
+    acceptable_pause_us=_GOSSIP_US * 3 // 2,
+    first_estimate_us=_GOSSIP_US,
+    timeout_us=_GOSSIP_US * 10,
+)
+_GOSSIP_SETTINGS = frozenset((*GossipPolicy.__struct_fields__, *DetectPolicy.__struct_fields__))
 _GOSSIP_COMMAND = re.compile(r"at \S+ (every \S+ (for \S+ )?)?(rumou?r|tune)\b")
 
 
@@ -69,8 +79,8 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
             third of the lower bound.
         script: Additional user commands, timed from the election of the first leader.
         overrides: Debugger actions at single steps ("before 877 drop m906").
-        tuning: Initial gossip and failure detector settings, as given to `--set` ("threshold=12").
-        gossip_checks: Run the gossip workload and check the gossip and failure detector invariants.
+        tuning: Initial gossip and failure detector settings, from `--set`.
+        gossip_checks: Run the gossip key workload at the live rate, and check convergence. See `runs_gossip_checks`.
     """
 
     seed: int
@@ -86,9 +96,9 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     script: tuple[str, ...] = ()
     overrides: tuple[str, ...] = ()
     script_revision: int = SCRIPT_REVISION
-    tuning: tuple[str, ...] = ()
+    tuning: tuple[TuningChange, ...] = ()
     gossip_checks: bool = False
-    gossip_rate_revision: int = GOSSIP_RATE_REVISION
+    gossip_revision: int = GOSSIP_REVISION
 
     @property
     def members(self) -> tuple[NodeId, ...]:
@@ -136,10 +146,9 @@ def check_setup(setup: Setup) -> None:
         raise UsageError(
             f"unsupported script revision {setup.script_revision} (this faultline supports 1 to {SCRIPT_REVISION})"
         )
-    if not 1 <= setup.gossip_rate_revision <= GOSSIP_RATE_REVISION:
+    if not 1 <= setup.gossip_revision <= GOSSIP_REVISION:
         raise UsageError(
-            f"unsupported gossip rate revision {setup.gossip_rate_revision} "
-            f"(this faultline supports 1 to {GOSSIP_RATE_REVISION})"
+            f"unsupported gossip revision {setup.gossip_revision} (this faultline supports 1 to {GOSSIP_REVISION})"
         )
     lower, upper = setup.election_us or (_ELECTION_US_MIN, _ELECTION_US_MIN)
     if not _ELECTION_US_MIN <= lower <= upper:
@@ -151,39 +160,52 @@ def check_setup(setup: Setup) -> None:
                 f"unknown fault kind {fault!r}{did_you_mean(fault, names)}; choose from {', '.join(names)}"
             )
     check_bug_names(setup.mistakes)
+    check_interval_fits_timeout(Tuning.from_policy(Policy()), Tuning.from_policy(with_tuning(Policy(), setup.tuning)))
+
+
+def runs_gossip_checks(setup: Setup) -> bool:
+    """Return whether the run has the key workload and the convergence check. A gossip or detector bug implies both."""
+    return setup.gossip_checks or not _GOSSIP_SETTINGS.isdisjoint(setup.mistakes)
 
 
 def uses_live_gossip_rate(setup: Setup) -> bool:
     """Return whether the run gossips at a live lab's rate. Other runs use a tenth of it, which saves steps."""
-    if setup.gossip_checks or setup.tuning or any(" suspected " in line for line in setup.script):
+    if runs_gossip_checks(setup) or setup.tuning or any(" suspected " in line for line in setup.script):
         return True
-    return setup.gossip_rate_revision > 1 and any(map(_GOSSIP_COMMAND.match, setup.script))
+    return setup.gossip_revision > 1 and any(map(_GOSSIP_COMMAND.match, (*setup.script, *(setup.schedule or ()))))
 
 
 def without_bugs(setup: Setup) -> Setup:
-    """Return the same run with its injected bugs fixed."""
-    return msgspec.structs.replace(setup, mistakes=())
+    """Return the same run, with the same faults and workload, but with its injected bugs fixed."""
+    return msgspec.structs.replace(setup, mistakes=(), gossip_checks=runs_gossip_checks(setup))
 
 
 def build_policy(setup: Setup, environment: SimEnvironment) -> Policy:
-    """Build the node policy, with the Raft paper's timing, the run's gossip rate and the injected bugs."""
+    """Build the node policy: the Raft paper's timing, the run's gossip settings, the injected bugs and `--set`."""
     raft = RaftPolicy(snapshot_every=environment.snapshot_every, snapshot_trailing=environment.snapshot_trailing)
     if setup.election_us is not None:
         lower, upper = setup.election_us
         raft = msgspec.structs.replace(raft, heartbeat_us=lower // 3, election_min_us=lower, election_max_us=upper)
-    if uses_live_gossip_rate(setup):
-        return with_bugs(Policy(raft=raft), setup.mistakes)
-    policy = Policy(
-        raft=raft,
-        gossip=GossipPolicy(interval_us=_GOSSIP_US),
-        detect=DetectPolicy(
-            std_floor_us=_GOSSIP_US * 3 // 10,
-            acceptable_pause_us=_GOSSIP_US * 3 // 2,
-            first_estimate_us=_GOSSIP_US,
-            timeout_us=_GOSSIP_US * 10,
-        ),
+    if runs_gossip_checks(setup):
+        policy = Policy(raft=raft, gossip=_sample_gossip_policy(setup))
+    elif uses_live_gossip_rate(setup):
+        policy = Policy(raft=raft)
+    else:
+        policy = Policy(raft=raft, gossip=GossipPolicy(interval_us=_GOSSIP_US), detect=_SLOW_DETECTOR)
+    return with_tuning(with_bugs(policy, setup.mistakes), setup.tuning)
+
+
+def _sample_gossip_policy(setup: Setup) -> GossipPolicy:
+    """Enable the key workload. Short tombstone grace periods cause resets, and a small MTU truncates deltas."""
+    rng = SeededRng(setup.seed, "gossip")
+    default = GossipPolicy()
+    # Room for every node's heartbeat, but for only a few keys.
+    small_mtu_bytes = min(default.mtu_bytes, setup.nodes * DELTA_HEAD_BYTES_MAX)
+    return GossipPolicy(
+        key_workload_rounds=KEY_WORKLOAD_ROUNDS,
+        tombstone_grace_us=rng.choice((200 * MS, SECOND, default.tombstone_grace_us)),
+        mtu_bytes=rng.choice((small_mtu_bytes, default.mtu_bytes)),
     )
-    return with_bugs(policy, setup.mistakes)
 
 
 def sample_environment(setup: Setup) -> SimEnvironment:

@@ -1,7 +1,8 @@
 """A simulation that the caller advances by any number of steps at a time.
 
 A run has three phases: random faults, the rest of the user's script, and recovery. In recovery all faults are healed,
-and the cluster must elect a leader and return every acknowledged write.
+and the cluster must elect a leader and return every acknowledged write. In a run with gossip checks, the gossip state
+must then converge.
 
 Invariants:
 - The sizes of the `advance` calls do not affect the run or the step at which it ends.
@@ -19,7 +20,7 @@ from cluster.core.errors import UsageError
 from cluster.sim.auditor import Auditor
 from cluster.sim.overrides import apply_step_action, format_override, parse_override
 from cluster.sim.run_checker import RunListener, ViolationFound
-from cluster.sim.setup import STEPS_MAX, Setup
+from cluster.sim.setup import STEPS_MAX, Setup, runs_gossip_checks, uses_live_gossip_rate
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.sim.world import World
 from cluster.telemetry.events import LabClosed, LightChanged
@@ -127,14 +128,21 @@ class SteppedRun:
         if world.turn_recorder is not None:
             world.turn_recorder.begin_step(world.steps + 1, 0, world.now)
         auditor = _start_recovery(world)
-        for _ in range(RECOVERY_STEPS_MAX // _STEPS_BETWEEN_CHECKS):
-            if auditor.finished:
-                break
+        began = _steps_against_recovery_limit(world)
+        while not auditor.finished and _steps_against_recovery_limit(world) - began < RECOVERY_STEPS_MAX:
             yield _STEPS_BETWEEN_CHECKS
         if not auditor.finished:
             evidence = f"{RECOVERY_STEPS_MAX} steps after all faults were healed, {auditor.pending_description}"
             raise ViolationFound(Violation("a healed cluster serves", world.now, evidence))
+        while not world.gossip_checker.is_converged:  # the checker raises a violation if a node stops making progress
+            yield _STEPS_BETWEEN_CHECKS
         world.checker.finish()
+
+
+def _steps_against_recovery_limit(world: World) -> int:
+    """Return the steps so far. Gossip at the live rate does not count: tuned up, it alone could exhaust the limit."""
+    setup = world.setup
+    return world.steps - (world.gossip if setup.gossip_revision > 1 and uses_live_gossip_rate(setup) else 0)
 
 
 def _start_recovery(world: World) -> Auditor:
@@ -142,6 +150,9 @@ def _start_recovery(world: World) -> Auditor:
     for client in (*world.clients, world.housekeeper):
         client.stopped = True
     world.heal()
+    if runs_gossip_checks(world.setup):
+        world.tuner.stop_key_workload()
+        world.gossip_checker.begin_convergence_check()
     auditor = Auditor(world)
     auditor.begin()
     return auditor

@@ -15,11 +15,13 @@ from zlib import crc32
 from cluster.check.violation import Violation
 from cluster.commands import Command, display_command, model
 from cluster.commands.roster import Roster
+from cluster.commands.tuning import Tuning
 from cluster.core.errors import CorruptLog, InvariantViolation, UsageError
 from cluster.core.types import MS, SECOND, Micros, NodeId, Role
 from cluster.faults.leases import Lease, LeaseTable
 from cluster.faults.plan import NodeFault, partition_sides
 from cluster.sim.clients import Client, SteadyWriter
+from cluster.sim.gossip_checker import GossipChecker
 from cluster.sim.host import Host
 from cluster.sim.hot_keys import HotKeyChooser
 from cluster.sim.housekeeper import HOUSEKEEPING_INTERVAL_US, Housekeeper
@@ -27,11 +29,12 @@ from cluster.sim.network import Link
 from cluster.sim.rng import SeededRng
 from cluster.sim.run_checker import RunChecker, RunListener, ViolationFound
 from cluster.sim.schedule import TimedCommand, format_timed_command, iter_schedule
-from cluster.sim.script_faults import SCRIPT_CLIENT
+from cluster.sim.script_faults import NOTHING_TO_UNDO, SCRIPT_CLIENT
 from cluster.sim.script_revision_1 import Revision1ScriptRun
 from cluster.sim.script_run import ScriptRun
-from cluster.sim.setup import Setup, build_policy, sample_environment
+from cluster.sim.setup import Setup, build_policy, runs_gossip_checks, sample_environment
 from cluster.sim.trace_hash import TraceHasher
+from cluster.sim.tuner import Tuner
 from cluster.sim.turn_recorder import TurnRecorder
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import (
@@ -78,9 +81,12 @@ class World:
         if self.script_run is not None and self.script_run.needs_events:
             run_listener = _combine_listeners(self.script_run.on_event, run_listener)
         self.checker = RunChecker(self, run_listener)
+        self.gossip_checker = GossipChecker(self)
+        self.tuner = Tuner(self)
         self.keys = HotKeyChooser()
         self.faults_applied = bytearray()  # for each scheduled fault so far: 1 if it was applied, 0 if it was rejected
         self._tokens = 0
+        self._is_schedule_cancelled = False
         self._workload_interval_us: Micros = 0  # of each client; 0 until a script sets a rate
         self.leases = LeaseTable()
         self._schedule = iter_schedule(setup, environment)
@@ -162,6 +168,7 @@ class World:
                 0.0,
                 "",
                 setup.mistakes,
+                tuning=Tuning.from_policy(self.policy),
             )
         )
         for host in self.hosts.values():
@@ -176,6 +183,7 @@ class World:
 
     def _sample_states(self, _: None) -> None:
         self.checker.check_all_states(self.hosts.values())
+        self.gossip_checker.check_hosts_if_due()
         self.later(STATE_INTERVAL_US, self._sample_states, None)
 
     # ---- faults -------------------------------------------------------------------------------------------------
@@ -187,8 +195,14 @@ class World:
 
     def _apply_scheduled_fault(self, timed: TimedCommand) -> None:
         """Apply one scheduled fault. Skip it if it is rejected, for example because there is no leader."""
+        if self._is_schedule_cancelled:
+            return
+        command = timed[1]
         try:
-            self._execute(timed[1])
+            if self.setup.gossip_revision > 1 and isinstance(command, model.Rumour | model.Tune | model.Undo):
+                self.execute_command(command, SCHEDULE_CLIENT)
+            else:
+                self._execute(command)
         except UsageError:
             self.faults_applied.append(0)
         else:
@@ -206,42 +220,50 @@ class World:
             ]
         )
 
-    def execute_command(self, command: Command) -> None:
+    def execute_command(self, command: Command, client_name: str = SCRIPT_CLIENT) -> None:
         """Execute a user's command. Raise `UsageError` if it does not apply in the current state."""
         roster = self.roster()
         match command.resolved(roster):
             case model.Heal() as heal:
-                leases = self.leases.matching(heal)
-                if not leases and heal.targets:
-                    raise UsageError(f"no fault affects {', '.join(heal.targets)}")
+                self._heal(heal)
             case model.Undo():
-                newest = self.leases.newest_of(SCRIPT_CLIENT)
-                if newest is None:
-                    raise UsageError("nothing to undo: the script has no active faults")
-                leases = (newest,)
+                self._undo(client_name)
             case model.Restart(targets=targets):
                 self.restart(tuple(node for node in targets if node in roster.down))
-                return
             case model.Resume() as resume:
                 self.resume(resume, roster)
-                return
             case model.Rumour(text=text):
-                running = roster.running
-                if not running:
-                    raise UsageError("no node is running to receive the rumor")
-                self.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
-                return
+                self._start_rumour(text, roster)
+            case model.Tune() as tune:
+                self.tuner.tune(tune, client_name)
             case model.Wipe() as wipe:
                 self._wipe(wipe)
-                return
             case model.Workload(rate=rate):
                 self._set_workload(rate)
-                return
             case _:
-                self._execute(command, SCRIPT_CLIENT)
-                return
+                self._execute(command, client_name)
+
+    def _heal(self, heal: model.Heal) -> None:
+        leases = self.leases.matching(heal)
+        if not leases and heal.targets:
+            raise UsageError(f"no fault affects {', '.join(heal.targets)}")
         for lease in leases:
             self.end_lease(lease.id, "healed")
+
+    def _undo(self, client_name: str) -> None:
+        """Revert the client's newest fault or tuning."""
+        if self.tuner.undo(client_name) is not None:
+            return
+        newest = self.leases.newest_of(client_name)
+        if newest is None:
+            raise UsageError(NOTHING_TO_UNDO)
+        self.end_lease(newest.id, "healed")
+
+    def _start_rumour(self, text: str, roster: Roster) -> None:
+        running = roster.running
+        if not running:
+            raise UsageError("no node is running to receive the rumour")
+        self.hosts[running[roster.draw % len(running)]].send_command("rumour", text or "a rumour")
 
     def _wipe(self, wipe: model.Wipe) -> None:
         check_wipe(wipe, [host.node for host in self.hosts.values() if host.replica is not None])
@@ -433,6 +455,8 @@ class World:
     def heal(self) -> None:
         """End all active faults, and stop the fault schedule and the script."""
         self._schedule = iter(())
+        # The next fault is already in the event queue. Other runs still apply it, because stored repros depend on that.
+        self._is_schedule_cancelled = runs_gossip_checks(self.setup)
         if self.script_run is not None:
             self.script_run.stop()
         for lease in self.leases.active():

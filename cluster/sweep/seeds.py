@@ -32,6 +32,7 @@ from cluster.sim.counters import RunCounters
 from cluster.sim.run import Outcome, run_whole_script
 from cluster.sim.setup import Setup, build_policy, sample_environment
 from cluster.sim.shrink import RUNS_MAX, shrink
+from cluster.telemetry.gossip_invariants import DETECTOR_INVARIANTS, GOSSIP_INVARIANTS
 from cluster.telemetry.script.results import LineResult
 from cluster.telemetry.script.verdict import ExitCode, RunVerdict, derive_verdict
 
@@ -75,6 +76,7 @@ class Totals(msgspec.Struct):
     trouble: str = ""  # the error that interrupted the sweep; empty for Ctrl-C
     refused: Counter[str] = msgspec.field(default_factory=Counter)  # rejected script line -> number of seeds
     lines: list[LineResult] = []  # the results of the script's lines in all seeds
+    gossip_checks: Counter[str] = msgspec.field(default_factory=Counter)  # invariant -> seeds that exercised it
 
     @property
     def verdict(self) -> str:
@@ -110,6 +112,7 @@ class Totals(msgspec.Struct):
         self.violating += outcome.violation is not None
         self.unjudged += bool(outcome.unjudged)
         self.refused.update(outcome.refused)
+        self.gossip_checks.update(name for name, cases in outcome.gossip_cases.items() if cases)
         self.lines = self.lines or [LineResult(result.line) for result in outcome.lines]
         for total, result in zip(self.lines, outcome.lines, strict=True):
             total.merge(result)
@@ -270,6 +273,7 @@ def build_report(totals: Totals, repros: dict[int, str]) -> dict[str, object]:
         "violating_seeds": totals.violating,
         "violations": [_violation(failure, repros) for failure in totals.failures],
         "exercised": msgspec.structs.asdict(counters),
+        "gossip_checks": {name: totals.gossip_checks[name] for name in (*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS)},
         "refused": dict(totals.refused.most_common(REJECTED_LINES_MAX)),
         "script": [line.document() for line in totals.lines],
         "totals": {"violations": totals.violating, "refused": len(totals.refused)},
@@ -301,7 +305,8 @@ def _violation(failure: Failure, repros: dict[int, str]) -> dict[str, object]:
 def _conditions(setup: Setup) -> dict[str, object]:
     """Return the conditions that the seed sampled for its network, disks, clients and faults."""
     sampled = sample_environment(setup)
-    raft = build_policy(setup, sampled).raft
+    policy = build_policy(setup, sampled)
+    raft = policy.raft
     return {
         "calm": setup.calm,
         "latency_us": sampled.latency_us,
@@ -320,4 +325,8 @@ def _conditions(setup: Setup) -> dict[str, object]:
         "fault_kinds": list(sampled.faults),
         "fault_gap_us": sampled.gap_us,
         "fault_length_us": sampled.fault_us,
+        "gossip_interval_us": policy.gossip.interval_us,
+        "gossip_key_workload": policy.gossip.key_workload_rounds > 0,
+        "gossip_mtu_bytes": policy.gossip.mtu_bytes,
+        "tombstone_grace_us": policy.gossip.tombstone_grace_us,
     }

@@ -22,6 +22,7 @@ import msgspec
 
 from cluster.commands import settings
 from cluster.commands.script import ScriptLine
+from cluster.commands.tuning import TuningChange
 from cluster.core.types import NodeId
 from cluster.processes.limits import check_limits
 from cluster.runtime import native
@@ -38,13 +39,14 @@ from tui.cli.launcher_name import with_launcher_name
 from tui.cli.output_files import write_atomically
 from tui.cli.script_report import format_rows, script_rows
 from tui.cli.sim_repro import replay_repro
-from tui.option_types import NumberRange, corrected_spelling
+from tui.option_types import NumberRange, corrected_spelling, set_option
 
 EPILOG = """\b
 Examples:
   faultline sim                              100 seeds, all fault types
   faultline sim --seeds 0..1999 --jobs 8     2,000 seeds on eight cores
   faultline sim --break ack_before_fsync     inject a bug and detect it
+  faultline sim --gossip --set fanout=1      test gossip with other settings
   faultline sim --script faults.txt          run a script on 100 seeds
   faultline sim --script faults.txt --calm   on a fast network and disks
   faultline sim --repro repro-17.json        replay a saved failure
@@ -120,6 +122,14 @@ WORTH_COMPILING_S = 240.0  # suggest compiling if this much time remains: half o
     callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
+@click.option(
+    "--gossip",
+    "gossip_checks",
+    is_flag=True,
+    help="Test gossip: run it at a live lab's rate, set and delete keys, and check that the state converges. "
+    "A gossip or failure detector bug implies this option.",
+)
+@set_option
 @click.option("--jobs", type=click.IntRange(1, 1_024), default=1, show_default=True, help="Number of worker processes.")
 @click.option(
     "--engine", default="", metavar="dask://HOST:PORT", help="Run the seeds on this Dask scheduler's workers."
@@ -154,6 +164,8 @@ def command(
     script: str,
     calm: bool,
     mistakes: tuple[str, ...],
+    gossip_checks: bool,
+    tuning: tuple[TuningChange, ...],
     jobs: int,
     engine: str,
     stop_after: int,
@@ -178,6 +190,8 @@ def command(
         faults=parse_fault_kinds(faults or default_faults),
         mistakes=tuple(corrected_spelling(name, known) for name in mistakes),
         calm=calm,
+        tuning=tuning,
+        gossip_checks=gossip_checks,
     )
     check_setup(template)
     lines = _script(script, template.members) if script else []
@@ -305,6 +319,7 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
         f"{report['virtual_s']:,} simulated seconds in {report['wall_s']} s",
         f"{report['messages']:,} messages ({report['messages_per_s']:,}/s), {report['heartbeats']:,} heartbeats",
         f"exercised: {done}",
+        *_describe_gossip_checks(report["gossip_checks"]),
     ]
     lines += format_rows(script_rows(report["script"]))
     for v in violations:
@@ -327,6 +342,16 @@ def format_sweep_report(report: Mapping[str, Any], *, has_injected_bug: bool = F
     return "\n".join([*lines, f"trace hash: {report['trace_hash']}"])
 
 
+def _describe_gossip_checks(seeds_by_invariant: Mapping[str, int]) -> list[str]:
+    """List the gossip invariants that some seed exercised, and separately those that the sweep says nothing about."""
+    checked = [f"{name} ({_format_count(seeds, 'seed')})" for name, seeds in seeds_by_invariant.items() if seeds]
+    unchecked = [name for name, seeds in seeds_by_invariant.items() if not seeds]
+    lines = [f"gossip invariants checked: {', '.join(checked)}"] if checked else []
+    if unchecked:
+        lines.append(f"gossip invariants not exercised: {', '.join(unchecked)}")
+    return lines
+
+
 def _is_minimized(violation: Mapping[str, Any]) -> bool:
     """Return whether the repro differs from the seed's run. Only the first failure of each check is minimized."""
     return (violation["repro_faults"], violation["repro_steps"]) != (violation["faults"], violation["at_step"])
@@ -346,6 +371,8 @@ def _describe_conditions(conditions: Mapping[str, Any]) -> list[str]:
     faults = (
         f"{kinds}; one about every {ms('fault_gap_us')}, lasting about {ms('fault_length_us')}" if kinds else "none"
     )
+    if conditions["gossip_key_workload"]:
+        load += f"; gossip MTU {conditions['gossip_mtu_bytes']} bytes, tombstone grace {ms('tombstone_grace_us')}"
     return [
         f"  conditions{' (calm)' if conditions['calm'] else ''}: {', '.join(network)}; {load}",
         f"  sampled faults: {faults}",

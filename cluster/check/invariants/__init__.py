@@ -1,6 +1,7 @@
-"""Monitors for Raft's safety properties, driven by node telemetry, client histories and supervisor events.
+"""Monitors for the invariants of Raft, gossip and failure detection.
 
-Each module checks one property. `monitor` defines the base class and the rules that all monitors follow.
+They are driven by node telemetry, client histories and supervisor events. Each module checks one property.
+`monitor` defines the base class and the rules that all monitors follow.
 """
 
 from __future__ import annotations
@@ -9,20 +10,26 @@ from collections.abc import Sequence
 
 from cluster.check.invariants.check_quorum import CheckQuorum
 from cluster.check.invariants.commit_durability import CommitDurability
+from cluster.check.invariants.deleted_keys import DeletedKeysStayDeleted
 from cluster.check.invariants.election_safety import ElectionSafety
+from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sample
 from cluster.check.invariants.leader_append_only import LeaderAppendOnly
 from cluster.check.invariants.leader_completeness import LeaderCompleteness
+from cluster.check.invariants.live_nodes_marked_up import LiveNodesMarkedUp
+from cluster.check.invariants.local_pause import NoConvictionAfterLocalPause
 from cluster.check.invariants.log_matching import LogMatching
 from cluster.check.invariants.log_order import LogOrder
 from cluster.check.invariants.monitor import Handler, Monitor
 from cluster.check.invariants.monotonic_commit import MonotonicCommit
+from cluster.check.invariants.monotonic_gossip_versions import MonotonicGossipVersions
 from cluster.check.invariants.monotonic_term import MonotonicTerm
 from cluster.check.invariants.no_stale_reads import NoStaleReads
 from cluster.check.invariants.pre_vote_quorum import PreVoteQuorum
 from cluster.check.invariants.quorum_overlap import QuorumOverlap
+from cluster.check.invariants.silent_nodes_suspected import SilentNodesSuspected
 from cluster.check.invariants.state_machine_safety import StateMachineSafety
 from cluster.check.invariants.vote_once import VoteOnce
-from cluster.check.violation import CheckStatus, Violation
+from cluster.check.violation import OK, CheckStatus, Violation
 from cluster.core.types import Role
 from cluster.telemetry.control import HistoryLine
 from cluster.telemetry.events import Event, NodeState, TelemetryLost
@@ -43,13 +50,21 @@ MONITORS: tuple[type[Monitor], ...] = (
     PreVoteQuorum,
     QuorumOverlap,
 )
+# `GossipConvergence` is not listed, because only the simulator can run it.
+GOSSIP_MONITORS: tuple[type[Monitor], ...] = (
+    MonotonicGossipVersions,
+    DeletedKeysStayDeleted,
+    SilentNodesSuspected,
+    NoConvictionAfterLocalPause,
+    LiveNodesMarkedUp,
+)
 
 
 class Monitors:
-    """One instance of every monitor, with event dispatch."""
+    """Dispatches events to `monitors`, by default one instance of each of `MONITORS` and `GOSSIP_MONITORS`."""
 
-    def __init__(self) -> None:
-        self.monitors = tuple(kind() for kind in MONITORS)
+    def __init__(self, monitors: Sequence[Monitor] | None = None) -> None:
+        self.monitors = tuple(kind() for kind in (*MONITORS, *GOSSIP_MONITORS)) if monitors is None else tuple(monitors)
         self._handlers: dict[type, list[Handler]] = {
             TelemetryLost: [monitor.on_telemetry_lost for monitor in self.monitors]
         }
@@ -59,8 +74,9 @@ class Monitors:
                 self._handlers.setdefault(event_type, []).append(handler)
                 if event_type is NodeState and not monitor.reads_only_leaders:
                     self._handlers_of_followers.append(handler)
+        self._samples_gossip = GossipSample in self._handlers
 
-    def feed(self, event: Event | HistoryLine) -> list[Violation]:
+    def feed(self, event: Event | HistoryLine | GossipSample) -> list[Violation]:
         """Dispatch one event or history line, and return the violations that it reveals."""
         if type(event) is NodeState and event.role != Role.LEADER:
             handlers: Sequence[Handler] = self._handlers_of_followers
@@ -71,6 +87,12 @@ class Monitors:
             found = handler(event)
             if found is not None:
                 violations.append(found)
+        if self._samples_gossip and type(event) is NodeState and event.gossip is not None:
+            violations += self.feed(
+                build_gossip_sample(
+                    event.node, event.at_us, event.epoch, event.gossip_rounds, event.gossip, event.beliefs
+                )
+            )
         return violations
 
     def handlers_of(self, event_type: type) -> Sequence[Handler]:
@@ -78,5 +100,13 @@ class Monitors:
         return tuple(self._handlers.get(event_type, ()))
 
     def statuses(self) -> dict[str, CheckStatus]:
-        """Return the status of each monitor by name, in a fixed order."""
-        return {monitor.name: monitor.status() for monitor in self.monitors}
+        """Return the status of each monitor by name, in a fixed order.
+
+        A gossip monitor is omitted until it has checked a case, because most of them need a particular fault.
+        """
+        statuses = ((monitor, monitor.status()) for monitor in self.monitors)
+        return {
+            monitor.name: status
+            for monitor, status in statuses
+            if status.checked or status.state != OK or not isinstance(monitor, GOSSIP_MONITORS)
+        }

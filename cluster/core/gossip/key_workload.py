@@ -11,6 +11,7 @@ from cluster.core.gossip.messages import KeyValue
 from cluster.core.gossip.ready import DeleteKey, SetKey
 
 WORKLOAD_PREFIX = "workload/"
+KEY_WORKLOAD_ROUNDS = 2  # the usual value of `GossipPolicy.key_workload_rounds`
 _LIVE_KEYS_MAX = 4
 # The workload waits at this many keys and tombstones. Peers purge later, and must stay below their key limit.
 _STORED_KEYS_MAX = 64

@@ -1,0 +1,101 @@
+"""Gossip convergence: after all faults are healed, every node receives the state that every other node had by then.
+
+The check needs the ground truth about faults, a network that then loses nothing, and a key workload that has stopped.
+Only the simulator provides these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from math import ceil, log
+
+from cluster.check.invariants.gossip_sample import EndpointView, GossipSample
+from cluster.check.invariants.monitor import Handler, Monitor
+from cluster.check.violation import Violation
+from cluster.core.types import NodeId
+from cluster.telemetry.gossip_invariants import CONVERGENCE
+from cluster.telemetry.violations import ViolationDetail
+
+# Peers are chosen at random, so no bound is certain. This is the accepted chance that a correct node exceeds one.
+FALSE_ALARM_PROBABILITY = 1e-12
+
+
+def stalled_rounds_max(nodes: int) -> int:
+    """Return the most rounds in which a correct node that lacks some state can receive none of it.
+
+    In each round, a node contacts any given peer with a probability of at least 1/N, even a peer that it suspects. That
+    exchange brings part of what it lacks, however small the MTU. It misses the peer k times with a probability of at
+    most (1 − 1/N)^k < e^(−k/N). Relaying and a larger fanout only shorten the wait.
+    """
+    return ceil(nodes * -log(FALSE_ALARM_PROBABILITY))
+
+
+class GossipConvergence(Monitor):
+    """Call `begin` after healing, then feed samples until `is_converged`. `checked` counts copies that caught up."""
+
+    name = CONVERGENCE
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._targets: dict[NodeId, GossipSample] = {}  # each node's sample at the time of healing
+        self._lagging: dict[NodeId, list[NodeId]] = {}  # observer -> the nodes whose state it lacks
+        self._last_progress: dict[NodeId, GossipSample] = {}
+
+    def handlers(self) -> Mapping[type, Handler]:
+        return {GossipSample: self._on_sample}
+
+    @property
+    def is_converged(self) -> bool:
+        return not self._lagging
+
+    def begin(self, samples: Sequence[GossipSample]) -> None:
+        """Require each node's own state in `samples` to reach all the other nodes."""
+        self._targets = {sample.node: sample for sample in samples}
+        nodes = list(self._targets) if len(samples) > 1 else []
+        self._lagging = {observer: [node for node in nodes if node != observer] for observer in nodes}
+
+    def restart_measurement(self) -> None:
+        """Do not count the rounds so far, because a fault is active."""
+        self._last_progress.clear()
+
+    def _on_sample(self, sample: GossipSample) -> Violation | None:
+        lagged = self._lagging.pop(sample.node, None)
+        if lagged is None:
+            return None
+        lagging = [node for node in lagged if not _has_caught_up(sample.views[node], self._targets[node].views[node])]
+        self.checked += len(lagged) - len(lagging)
+        if not lagging:
+            return None
+        self._lagging[sample.node] = lagging
+        last = self._last_progress.get(sample.node)
+        if (
+            last is None
+            or last.epoch != sample.epoch
+            or len(lagging) < len(lagged)
+            or any(sample.views[node].key_progress > last.views[node].key_progress for node in sample.views)
+        ):
+            self._last_progress[sample.node] = sample
+            return None
+        rounds = sample.rounds - last.rounds
+        return self._report(sample, lagging[0], rounds) if rounds > stalled_rounds_max(len(self._targets)) else None
+
+    def _report(self, sample: GossipSample, subject: NodeId, rounds: int) -> Violation:
+        target = self._targets[subject]
+        expected = target.views[subject]
+        actual = sample.views[subject]
+        key = min(set(expected.keys) ^ set(actual.keys), default="")
+        difference = f" (key {key} differs)" if key else ""
+        return self._violated(
+            sample.at_us,
+            f"after all faults were healed, {sample.node} made no progress for {rounds} rounds: it has {subject} at "
+            f"{actual.describe()}, but {subject} had reached {expected.describe()}{difference}",
+            target.observe(subject),
+            sample.observe(subject),
+            detail=ViolationDetail((sample.node, subject), key, (*expected.detail_values, *actual.detail_values)),
+        )
+
+
+def _has_caught_up(view: EndpointView, target: EndpointView) -> bool:
+    if view.generation != target.generation:
+        return view.generation > target.generation
+    return view.heartbeat >= target.heartbeat and view.version >= target.version and view.keys == target.keys

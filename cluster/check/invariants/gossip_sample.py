@@ -1,0 +1,75 @@
+"""The input of the gossip and failure detector monitors: one node's view of every node at one moment."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import msgspec
+
+from cluster.check.violation import Observation
+from cluster.core.gossip.status import DetectorSettings, GossipStatus, WorkloadKeys
+from cluster.core.types import Micros, NodeId
+from cluster.telemetry.events import Belief
+
+_NO_KEYS = WorkloadKeys("", 0, ())
+
+
+class EndpointView(NamedTuple):
+    """One copy of a node's gossip state. `generation` is 0 if the node is unknown; `keys` are its workload keys."""
+
+    generation: int
+    heartbeat: int
+    version: int
+    gc_version: int = 0
+    keys: tuple[str, ...] = ()
+    alive: bool = True
+
+    @property
+    def liveness(self) -> tuple[int, int]:
+        """The generation and heartbeat. Only an advance of this pair shows that the node is alive."""
+        return self.generation, self.heartbeat
+
+    @property
+    def key_progress(self) -> tuple[int, int, int]:
+        """The position in the node's key history. A reset lowers the version, but raises `gc_version`."""
+        return self.generation, self.gc_version, self.version
+
+    @property
+    def detail_values(self) -> tuple[str, ...]:
+        """The generation, heartbeat and version, for `ViolationDetail.values`."""
+        return str(self.generation), str(self.heartbeat), str(self.version)
+
+    def describe(self) -> str:
+        return f"generation {self.generation}, heartbeat {self.heartbeat}, version {self.version}"
+
+
+class GossipSample(msgspec.Struct, frozen=True):
+    """The gossip state of process `epoch` of `node`, after `rounds` gossip rounds. `views` includes the node itself."""
+
+    node: NodeId
+    at_us: Micros
+    epoch: int
+    rounds: int
+    settings: DetectorSettings
+    views: dict[NodeId, EndpointView]
+
+    def observe(self, subject: NodeId, note: str = "") -> Observation:
+        """Cite this sample's view of `subject` as evidence."""
+        owner = "its own state" if subject == self.node else subject
+        return Observation(self.node, self.at_us, f"has {owner} at {self.views[subject].describe()}{note}")
+
+
+def build_gossip_sample(
+    node: NodeId, at_us: Micros, epoch: int, rounds: int, status: GossipStatus, beliefs: Iterable[Belief]
+) -> GossipSample:
+    """Combine the parts of a node's periodic report into a sample."""
+    workload = {keys.node: keys for keys in status.workload_keys}
+    own = workload.get(node, _NO_KEYS)
+    views = {node: EndpointView(status.generation, status.heartbeat, status.version, own.gc_version, own.keys)}
+    for belief in beliefs:
+        held = workload.get(belief.node, _NO_KEYS)
+        views[belief.node] = EndpointView(
+            belief.generation, belief.heartbeat, belief.version, held.gc_version, held.keys, belief.alive
+        )
+    return GossipSample(node, at_us, epoch, rounds, status.settings, views)

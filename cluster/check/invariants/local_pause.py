@@ -1,0 +1,80 @@
+"""No conviction after a local pause: a node that resumes convicts nobody for `local_pause_us`.
+
+The silence was the node's own, and its peers' heartbeats are still on their way. A node that has ever had a clock fault
+is exempt, because a fast clock or a forward step legitimately ends the suspension early.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from cluster.check.invariants.gossip_sample import GossipSample
+from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
+from cluster.check.violation import Observation, Violation
+from cluster.core.gossip.status import DetectorSettings
+from cluster.core.types import MS, NodeId
+from cluster.telemetry.events import ClockGap, FaultBegan, NodeReady, Verdict
+from cluster.telemetry.gossip_invariants import LOCAL_PAUSE
+from cluster.telemetry.violations import ViolationDetail
+
+
+class NoConvictionAfterLocalPause(Monitor):
+    """`checked` counts the pauses that were longer than a gossip interval plus the acceptable pause."""
+
+    name = LOCAL_PAUSE
+    needs_every_event = False
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._settings: dict[NodeId, DetectorSettings] = {}
+        self._last_pause: dict[NodeId, ClockGap] = {}
+        self._with_clock_fault: set[NodeId] = set()
+
+    def handlers(self) -> Mapping[type, Handler]:
+        return {
+            GossipSample: self._on_sample,
+            NodeReady: self._on_node_ready,
+            FaultBegan: self._on_fault_began,
+            ClockGap: self._on_clock_gap,
+            Verdict: self._on_verdict,
+        }
+
+    def _on_sample(self, sample: GossipSample) -> None:
+        self._settings[sample.node] = sample.settings
+        forget_oldest(self._settings, NODES_KEPT_MAX)
+
+    def _on_node_ready(self, event: NodeReady) -> None:
+        self._last_pause.pop(event.node, None)
+
+    def _on_fault_began(self, event: FaultBegan) -> None:
+        if event.kind in ("skew", "drift"):
+            self._with_clock_fault.update(event.targets)
+
+    def _on_clock_gap(self, pause: ClockGap) -> None:
+        settings = self._settings.get(pause.node)
+        if settings is None or pause.node in self._with_clock_fault:
+            return
+        self._last_pause[pause.node] = pause
+        forget_oldest(self._last_pause, NODES_KEPT_MAX)
+        self.checked += pause.gap_us > settings.interval_us + settings.acceptable_pause_us
+
+    def _on_verdict(self, verdict: Verdict) -> Violation | None:
+        node = verdict.node
+        pause = self._last_pause.get(node)
+        settings = self._settings.get(node)
+        if not verdict.convicted or pause is None or settings is None or node in self._with_clock_fault:
+            return None
+        # Without a clock fault, the node's time never runs faster than the time of events.
+        after_us = verdict.at_us - pause.at_us
+        if not 0 <= after_us < settings.local_pause_us:
+            return None
+        return self._violated(
+            verdict.at_us,
+            f"{node} convicted {verdict.subject} {after_us // MS} ms after its own pause of {pause.gap_us // MS} ms; "
+            f"convictions must be suspended for {settings.local_pause_us // MS} ms",
+            Observation(node, pause.at_us, f"resumed after a pause of {pause.gap_us // MS} ms"),
+            Observation(
+                node, verdict.at_us, f"convicted {verdict.subject} for {verdict.silence_us // MS} ms of silence"
+            ),
+            detail=ViolationDetail((node, verdict.subject), values=(str(pause.gap_us), str(verdict.silence_us))),
+        )

@@ -1,0 +1,123 @@
+"""Completeness of failure detection: an observer suspects every node whose heartbeat has stopped advancing there.
+
+A crashed node has a last heartbeat, so every running node eventually suspects it. The same holds across a partition.
+
+Time is measured in the observer's own gossip rounds, which makes the check independent of freezes, clock faults and
+delayed telemetry. The measurement restarts after a local pause or a change of settings, which both move the deadline.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import lru_cache
+
+from cluster.check.invariants.gossip_sample import GossipSample
+from cluster.check.invariants.monitor import NODES_KEPT_MAX, Handler, Monitor, forget_oldest
+from cluster.check.violation import Violation
+from cluster.core.detect.detector import START_TIMEOUTS
+from cluster.core.detect.phi import silence_limit_us
+from cluster.core.detect.window import MAX_INTERVAL_FACTOR
+from cluster.core.gossip.status import DetectorSettings
+from cluster.core.types import MS, Micros, NodeId
+from cluster.telemetry.events import ClockGap, TelemetryLost, TuningChanged
+from cluster.telemetry.gossip_invariants import SILENT_SUSPECTED
+from cluster.telemetry.violations import ViolationDetail
+
+# Rounds are scheduled at least an interval apart, but this many can follow a sample in less than an interval each: one
+# that was due, the one after a late round, and the second round of a process, which starts at a random offset.
+_SHORT_ROUNDS = 3
+
+
+@lru_cache(maxsize=64)
+def suspicion_bound_us(settings: DetectorSettings) -> Micros:
+    """Return the longest silence that a correct detector with these settings can tolerate, whatever it has learned.
+
+    The arrival window holds only intervals between 0 and its outlier cutoff. Their mean is therefore at most the
+    cutoff, and their standard deviation at most half of it. Convictions may also be suspended after a local pause.
+    """
+    cutoff_us = MAX_INTERVAL_FACTOR * settings.first_estimate_us
+    # Below a threshold of about 0.3, the smaller deviation gives the longer limit.
+    deviations_us = (settings.std_floor_us, max(settings.std_floor_us, cutoff_us // 2))
+    pause_us = settings.acceptable_pause_us
+    return settings.local_pause_us + max(
+        silence_limit_us(settings.decider, settings.threshold, cutoff_us, std_us, pause_us, settings.timeout_us)
+        for std_us in deviations_us
+    )
+
+
+class _Observer:
+    """What the monitor remembers of one process."""
+
+    def __init__(self, sample: GossipSample) -> None:
+        self.previous = sample
+        self.silent_since: dict[NodeId, GossipSample] = {}  # the first sample with each peer's current heartbeat
+        self.has_advanced: set[NodeId] = set()  # the other peers may still be in their startup grace period
+        self.grace_us: Micros = 0
+
+
+class SilentNodesSuspected(Monitor):
+    """`checked` counts the silences that were seen to end in a suspicion."""
+
+    name = SILENT_SUSPECTED
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._observers: dict[NodeId, _Observer] = {}
+
+    def handlers(self) -> Mapping[type, Handler]:
+        return {GossipSample: self._on_sample, ClockGap: self._restart_measurement, TuningChanged: self._on_tuning}
+
+    def on_telemetry_lost(self, lost: TelemetryLost) -> None:
+        """Restart the measurement, because a `ClockGap` may have been lost."""
+        self._restart_measurement(lost)
+
+    def _restart_measurement(self, event: ClockGap | TelemetryLost) -> None:
+        if event.node in self._observers:
+            self._observers[event.node].silent_since.clear()
+
+    def _on_tuning(self, _: TuningChanged) -> None:
+        # Samples alone would miss a change that is undone before the next sample.
+        for observer in self._observers.values():
+            observer.silent_since.clear()
+
+    def _on_sample(self, sample: GossipSample) -> Violation | None:
+        observer = self._observers.get(sample.node)
+        if observer is None or sample.epoch > observer.previous.epoch:
+            observer = self._observers[sample.node] = _Observer(sample)
+            forget_oldest(self._observers, NODES_KEPT_MAX)
+        elif sample.epoch < observer.previous.epoch:
+            return None  # a late report from the previous process
+        previous = observer.previous
+        observer.previous = sample
+        observer.grace_us = max(observer.grace_us, START_TIMEOUTS * sample.settings.timeout_us)
+        if sample.settings != previous.settings:
+            observer.silent_since.clear()
+        violation = None
+        for subject, view in sample.views.items():
+            if subject == sample.node:
+                continue
+            before = previous.views.get(subject, view)
+            if view.liveness != before.liveness or subject not in observer.silent_since:
+                observer.silent_since[subject] = sample
+                if before.generation and view.liveness > before.liveness:
+                    observer.has_advanced.add(subject)
+            elif view.alive:
+                violation = violation or self._check_silence(observer, sample, subject)
+            self.checked += before.alive and not view.alive
+        return violation
+
+    def _check_silence(self, observer: _Observer, sample: GossipSample, subject: NodeId) -> Violation | None:
+        first = observer.silent_since[subject]
+        silence_us = (sample.rounds - first.rounds - _SHORT_ROUNDS) * sample.settings.interval_us
+        bound_us = suspicion_bound_us(sample.settings) + (0 if subject in observer.has_advanced else observer.grace_us)
+        if silence_us <= bound_us:
+            return None
+        view = sample.views[subject]
+        return self._violated(
+            sample.at_us,
+            f"{sample.node} does not suspect {subject} after at least {silence_us // MS} ms without a new heartbeat; "
+            f"its settings allow at most {bound_us // MS} ms",
+            first.observe(subject, f", in round {first.rounds}"),
+            sample.observe(subject, f", in round {sample.rounds}, and does not suspect it"),
+            detail=ViolationDetail((sample.node, subject), values=tuple(map(str, (*view.liveness, bound_us)))),
+        )

@@ -1,0 +1,85 @@
+"""Checks the gossip and failure detector invariants of a simulated run.
+
+Invariant: checking schedules no event and does not depend on a listener, so it changes neither steps nor trace hash.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from cluster.check.invariants import GOSSIP_MONITORS, Monitors
+from cluster.check.invariants.gossip_convergence import GossipConvergence
+from cluster.check.invariants.gossip_sample import GossipSample, build_gossip_sample
+from cluster.core.types import Micros
+from cluster.sim.run_checker import ViolationFound
+from cluster.telemetry.events import Belief, Event
+
+if TYPE_CHECKING:
+    from cluster.sim.host import Host
+    from cluster.sim.world import World
+
+
+class GossipChecker:
+    """Feeds the gossip monitors. Any method that detects a violation raises `ViolationFound`."""
+
+    def __init__(self, world: World) -> None:
+        self._world = world
+        self._convergence = GossipConvergence()
+        self._monitors = Monitors((*(kind() for kind in GOSSIP_MONITORS), self._convergence))
+        self._next_sample_us: Micros = 0
+
+    @property
+    def is_converged(self) -> bool:
+        """False from `begin_convergence_check` until every node has caught up."""
+        return self._convergence.is_converged
+
+    def exercised(self) -> dict[str, int]:
+        """Return how many cases of each invariant were checked. An invariant with 0 cases is not verified."""
+        return {monitor.name: monitor.checked for monitor in self._monitors.monitors}
+
+    def check_event(self, event: Event | GossipSample) -> None:
+        violations = self._monitors.feed(event)
+        if violations:
+            raise ViolationFound(violations[0])
+
+    def check_host(self, host: Host) -> None:
+        """Check the state of a running node."""
+        self.check_event(self._sample(host))
+
+    def check_hosts_if_due(self) -> None:
+        """Check all running nodes, at most once per gossip interval."""
+        world = self._world
+        if len(world.leases):
+            self._convergence.restart_measurement()
+        if world.now < self._next_sample_us:
+            return
+        self._next_sample_us = world.now + world.policy.gossip.interval_us
+        for host in world.hosts.values():
+            if host.replica is not None and not host.paused:
+                self.check_host(host)
+
+    def begin_convergence_check(self) -> None:
+        """Require every node's current state to reach all the others. All faults must have been healed."""
+        self._convergence.begin([self._sample(host) for host in self._world.hosts.values()])
+
+    def _sample(self, host: Host) -> GossipSample:
+        replica = host.replica
+        assert replica is not None
+        gossip = replica.gossip
+        # The monitors read neither φ nor the countdown, which are costly to compute.
+        beliefs = [
+            Belief(
+                peer,
+                -1,
+                replica.detector.alive(peer),
+                gossip.generation_of(peer),
+                gossip.heartbeat_of(peer),
+                gossip.version_of(peer),
+                -1,
+            )
+            for peer in replica.members
+            if peer != host.node
+        ]
+        return build_gossip_sample(
+            host.node, self._world.now, host.epoch, gossip.rounds, replica.gossip_status(), beliefs
+        )
