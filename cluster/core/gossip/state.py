@@ -4,6 +4,7 @@ Invariants:
 - Keys are stored in version order. The keys newer than a version form a suffix, and any prefix of it is a valid delta.
 - A higher generation replaces the whole state. A lower generation is never merged.
 - Purging a tombstone advances `gc_version`. A peer that is behind it is reset, because it may still hold deleted keys.
+- A copy that is still catching up to its `gc_version` takes no keys from a peer that has not seen those deletions.
 """
 
 from __future__ import annotations
@@ -134,13 +135,19 @@ class EndpointState:
 
     def start_version_for(self, receiver: Digest) -> int:
         """Return the version after which to send keys to `receiver` (of the same generation), or 0 to reset it."""
-        missed_tombstones = receiver.max_version < self.gc_version and receiver.gc_version < self.gc_version
-        return 0 if missed_tombstones else receiver.max_version
+        if _misses_deletions(self.max_version, self.gc_version, receiver.gc_version):
+            return self.max_version  # the receiver would ignore these keys
+        needs_reset = _misses_deletions(receiver.max_version, receiver.gc_version, self.gc_version)
+        return 0 if needs_reset else receiver.max_version
 
     def merge(self, delta: Delta, purge_at_us: Micros) -> list[KeyValue]:
         """Merge a delta of this generation and return its new keys. Its tombstones can be purged at `purge_at_us`."""
         assert delta.generation == self.generation
-        if self._must_reset(delta):
+        if _misses_deletions(delta.max_version, delta.gc_version, self.gc_version):
+            return []  # the keys may have been deleted, and no tombstone is left that would remove them again
+        if _misses_deletions(self.max_version, self.gc_version, delta.gc_version):
+            if not self._can_reset_from(delta):
+                return []
             self.keys.clear()
             self.tombstones.clear()
             self.max_version = 0
@@ -156,12 +163,11 @@ class EndpointState:
             self._digest = self._heartbeat_delta = None
         return new_keys
 
-    def _must_reset(self, delta: Delta) -> bool:
-        behind = self.max_version < delta.gc_version and self.gc_version < delta.gc_version
-        has_full_state = (
+    def _can_reset_from(self, delta: Delta) -> bool:
+        """Return whether `delta` is the beginning of a complete state that is newer than this one."""
+        return (
             delta.from_version == 0 and delta.max_version > self.max_version and bool(delta.keys or not delta.truncated)
         )
-        return behind and has_full_state
 
     def _store_new_keys(self, keys: tuple[KeyValue, ...], purge_at_us: Micros) -> list[KeyValue]:
         new_keys: list[KeyValue] = []
@@ -184,3 +190,8 @@ class EndpointState:
             self.tombstones[entry.key] = purge_at_us
         self.max_version = entry.version
         self._digest = self._heartbeat_delta = None
+
+
+def _misses_deletions(max_version: int, gc_version: int, purged_version: int) -> bool:
+    """Return whether a copy at these versions may hold keys whose tombstones, up to `purged_version`, are gone."""
+    return max_version < purged_version and gc_version < purged_version

@@ -135,3 +135,29 @@ def test_cached_digest_and_heartbeat_delta_follow_every_change() -> None:
     known.purge_tombstones(0)
     assert known.digest() == Digest("n1", 1, 5, 2, 2)
     assert known.heartbeat_delta().max_version == 2
+
+
+def test_partly_reset_copy_takes_no_keys_from_a_peer_that_missed_the_deletion() -> None:
+    """The owner set a, b and c (versions 1 to 3), deleted b (4) and purged the tombstone."""
+    known = EndpointState("n1", 1)
+    known.merge(delta(KeyValue("a", "x", 1), gc=4, top=4, truncated=True), 0)
+    known.merge(delta(KeyValue("b", "x", 2), KeyValue("c", "x", 3), start=1, top=3), 0)
+    assert versions(known) == [("a", 1)]
+    known.merge(delta(KeyValue("c", "x", 3), gc=4, start=1, top=4), 0)
+    assert (versions(known), known.max_version) == ([("a", 1), ("c", 3)], 4)
+
+
+def test_copy_that_missed_a_deletion_offers_no_keys_to_a_partly_reset_peer() -> None:
+    stale = EndpointState("n1", 1)
+    stale.merge(delta(KeyValue("a", "x", 1), KeyValue("b", "x", 2), top=2), 0)
+    assert stale.newer_than(stale.start_version_for(Digest("n1", 1, 1, 1, gc_version=4))) == []
+
+
+def test_copy_that_needs_a_reset_does_not_skip_the_deletion_with_a_later_delta() -> None:
+    """The delta answers a digest of the receiver's previous process, which was already partly reset."""
+    known = EndpointState("n1", 1)
+    known.merge(delta(KeyValue("a", "x", 1), KeyValue("b", "x", 2), top=2), 0)
+    known.merge(delta(KeyValue("c", "x", 3), gc=4, start=1, top=4), 0)
+    assert known.max_version == 2
+    known.merge(delta(KeyValue("a", "x", 1), KeyValue("c", "x", 3), gc=4, top=4), 0)
+    assert versions(known) == [("a", 1), ("c", 3)]
