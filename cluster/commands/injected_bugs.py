@@ -59,7 +59,7 @@ INJECTED_BUGS = {
         ("isolate followers.1 for 3s",),
     ),
     "purge_tombstones_early": InjectedBug(
-        "drops gossip tombstones after one round and keeps no record of it, so a peer that missed one keeps the key",
+        "purges gossip tombstones within five rounds and does not reset peers that missed one, so they keep the key",
         ("isolate followers.1 for 3s",),
         needs=(("key_workload_rounds", str(KEY_WORKLOAD_ROUNDS)),),
     ),

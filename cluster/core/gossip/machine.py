@@ -39,6 +39,8 @@ ENVELOPE_BYTES_MAX = 256
 GENERATION_LEAP_MAX = 365 * 24 * 3_600
 # Keys with this name or prefix ("rumour/7") produce an event when they are first received.
 RUMOUR = "rumour"
+# The injected bug `purge_tombstones_early` assumes that every peer has received a tombstone after this many rounds.
+EARLY_PURGE_ROUNDS = 5
 
 
 def expected_rounds(nodes: int, fanout: int) -> float:
@@ -172,7 +174,7 @@ class Gossip:
         elif isinstance(input, SetKey):
             self._report_rumours(self.node, self.node, [self._own_state.put(input.key, input.value)], ready)
         elif isinstance(input, DeleteKey):
-            self._own_state.delete(input.key, now + self._policy.tombstone_grace_us)
+            self._own_state.delete(input.key, self._purge_time_us(now))
         elif isinstance(input, RemoveNode):
             self._forget(input, now)
         else:
@@ -221,12 +223,8 @@ class Gossip:
         if self._policy.heartbeats:
             self._own_state.advance_heartbeat(self._own_state.heartbeat + 1)
         for endpoint in self._endpoints.values():
-            if not endpoint.tombstones:
-                continue
-            if self._policy.purge_tombstones_early:
-                endpoint.discard_tombstones()
-            else:
-                endpoint.purge_tombstones(now)
+            if endpoint.tombstones:
+                endpoint.purge_tombstones(now, advance_gc_version=not self._policy.purge_tombstones_early)
         if self._policy.key_workload_rounds and self.rounds % self._policy.key_workload_rounds == 0:
             change = next_key_change(self._own_state.keys, self._own_state.max_version)
             if change is not None:
@@ -389,9 +387,14 @@ class Gossip:
                 endpoint.advance_heartbeat(delta.heartbeat)
                 ready.evidence.append(delta.node)
             if delta.keys or delta.max_version > endpoint.max_version:
-                self._report_rumours(
-                    sender, delta.node, endpoint.merge(delta, now + self._policy.tombstone_grace_us), ready
-                )
+                self._report_rumours(sender, delta.node, endpoint.merge(delta, self._purge_time_us(now)), ready)
+
+    def _purge_time_us(self, now: Micros) -> Micros:
+        """Return the time at which to purge a tombstone that is stored now."""
+        policy = self._policy
+        if policy.purge_tombstones_early:
+            return now + min(policy.tombstone_grace_us, EARLY_PURGE_ROUNDS * policy.interval_us)
+        return now + policy.tombstone_grace_us
 
     def _start_generation(self, delta: Delta) -> EndpointState:
         endpoint = self._endpoints[delta.node] = EndpointState(delta.node, delta.generation, delta.heartbeat)

@@ -103,21 +103,17 @@ class EndpointState:
         if entry is not None and not entry.deleted:
             self._store_key(KeyValue(key, "", self.max_version + 1, deleted=True), purge_at_us)
 
-    def purge_tombstones(self, now: Micros) -> None:
-        """Purge the tombstones whose grace period has ended."""
+    def purge_tombstones(self, now: Micros, *, advance_gc_version: bool = True) -> None:
+        """Purge the tombstones whose grace period has ended. Only an injected bug leaves `gc_version` behind."""
         while self.tombstones:
             key, purge_at_us = next(iter(self.tombstones.items()))
             if purge_at_us > now:
                 return
             del self.tombstones[key]
-            self.gc_version = max(self.gc_version, self.keys.pop(key).version)
+            tombstone = self.keys.pop(key)
+            if advance_gc_version:
+                self.gc_version = max(self.gc_version, tombstone.version)
             self._digest = self._heartbeat_delta = None
-
-    def discard_tombstones(self) -> None:
-        """Drop all tombstones without advancing `gc_version` (the injected bug `purge_tombstones_early`)."""
-        for key in self.tombstones:
-            del self.keys[key]
-        self.tombstones.clear()
 
     # ---- exchange ---------------------------------------------------------------------------------------------------
 

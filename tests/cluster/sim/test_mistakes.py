@@ -11,6 +11,15 @@ from cluster.sim.repro import build_repro, decode_repro, encode_repro, replay
 from cluster.sim.run import run
 from cluster.sim.setup import Setup
 from cluster.sweep.seeds import sweep
+from cluster.telemetry.gossip_invariants import (
+    CONVERGENCE,
+    DELETED_KEYS,
+    DETECTOR_INVARIANTS,
+    GOSSIP_INVARIANTS,
+    LOCAL_PAUSE,
+    MONOTONIC_VERSIONS,
+    SILENT_SUSPECTED,
+)
 from tests.marks import exhaustive_except
 
 # A setup that finds each bug quickly. If a change to the core alters the runs, the following seeds are tried, and the
@@ -28,6 +37,10 @@ SETUPS: dict[str, Setup] = {
     "lease_outlives_election": Setup(seed=47, steps=6_000, faults=("slow",)),
     "overlapping_changes": Setup(seed=0, steps=5_000, faults=("group",)),
     "retry_without_session": Setup(seed=0, steps=5_000, faults=("crash", "cut")),
+    "reuse_generation": Setup(seed=0, steps=3_000, faults=("crash",), gossip_checks=True),
+    "purge_tombstones_early": Setup(seed=0, steps=5_000, faults=("cut",), gossip_checks=True),
+    "count_stale_heartbeats": Setup(seed=1, steps=12_000, gossip_checks=True),
+    "ignore_local_pause": Setup(seed=0, steps=3_000, faults=("pause",), gossip_checks=True),
 }
 # The invariants that each bug can violate. A run reports the first violation that it finds.
 VIOLATES: dict[str, set[str]] = {
@@ -48,6 +61,10 @@ VIOLATES: dict[str, set[str]] = {
     "lease_outlives_election": {"reads are fresh", "linearizable"},
     "overlapping_changes": {"quorums overlap"},
     "retry_without_session": {"linearizable", "reads are fresh"},
+    "reuse_generation": {MONOTONIC_VERSIONS},
+    "purge_tombstones_early": {DELETED_KEYS, CONVERGENCE},
+    "count_stale_heartbeats": {SILENT_SUSPECTED},
+    "ignore_local_pause": {LOCAL_PAUSE},
 }
 TRIES = 120
 # The bugs that are cheapest to find. `test_repro_corpus` replays a saved repro of every bug in the default tier.
@@ -98,3 +115,11 @@ def test_all_invariants_hold_for_2000_seeds() -> None:
     totals = sweep(Setup(seed=0), 0, 1_999)
     assert totals.verdict == "good"
     assert totals.exercised.truncations > 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(3_600)
+def test_all_gossip_invariants_are_exercised_and_hold_for_2000_seeds() -> None:
+    totals = sweep(Setup(seed=0, gossip_checks=True), 0, 1_999)
+    assert totals.verdict == "good"
+    assert set(totals.gossip_checks) == {*GOSSIP_INVARIANTS, *DETECTOR_INVARIANTS}
