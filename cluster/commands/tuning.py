@@ -8,7 +8,6 @@ Invariant: an unknown field or an invalid value is rejected, with the valid choi
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable
 
 import msgspec
@@ -29,6 +28,8 @@ TuningValue = str | int | float
 _STD_FLOOR_PERCENT = 30
 # Relayed heartbeats can be this many intervals apart in a healthy cluster, so a fixed timeout must not be shorter.
 _TIMEOUT_INTERVALS_MIN = 3
+# The longest duration that `set` accepts. Its limits are wider than those of `tune`.
+_PLAUSIBLE_DURATION_MAX_US: Micros = 3_600 * SECOND
 
 
 class Tuning(msgspec.Struct, frozen=True, array_like=True):
@@ -61,9 +62,14 @@ class Tuning(msgspec.Struct, frozen=True, array_like=True):
     @property
     def is_plausible(self) -> bool:
         """Whether φ can be computed from these values. Use it on values that were read from a file."""
-        durations_us = (self.timeout_us, self.interval_us, self.std_floor_us, self.acceptable_pause_us + 1)
-        is_positive = 0 < self.threshold < math.inf and self.fanout > 0 and min(durations_us) > 0
-        return is_positive and self.detector in DETECTOR_NAMES
+        durations_us = (self.timeout_us, self.interval_us, self.std_floor_us)
+        return (
+            self.detector in DETECTOR_NAMES
+            and 0 < self.threshold <= TUNABLE_FIELDS["threshold"].maximum
+            and 0 < self.fanout <= NODES_MAX
+            and 0 <= self.acceptable_pause_us <= _PLAUSIBLE_DURATION_MAX_US
+            and all(0 < duration_us <= _PLAUSIBLE_DURATION_MAX_US for duration_us in durations_us)
+        )
 
     def value(self, field: str) -> TuningValue:
         """Return the value of a field of `TUNABLE_FIELDS`. Durations are in microseconds."""

@@ -13,6 +13,8 @@ import re
 import time
 from collections.abc import AsyncIterator, Callable
 
+from msgspec.structs import replace
+
 from cluster.core.errors import UsageError
 from cluster.core.types import Micros
 from cluster.session.recording import Recording as Recording
@@ -20,11 +22,15 @@ from cluster.session.search import Search
 from cluster.telemetry.chapters import Position
 from cluster.telemetry.events import Event
 from cluster.telemetry.fold import fold
+from cluster.telemetry.freeze import lab_us
+from cluster.telemetry.heartbeat_reports import HISTORY_US
 from cluster.telemetry.view import EMPTY, ClusterView, LogLine
 
 SPEEDS = (0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 10.0)
 _CHECKPOINTS_MAX = 256
 _BATCH_MAX = 500
+# The checkpoints of a larger recording omit the heartbeat history, up to megabytes per view. A seek rebuilds it.
+_FULL_CHECKPOINTS_BYTES_MAX = 128 * 1024 * 1024
 
 
 class Playback:
@@ -44,6 +50,7 @@ class Playback:
         self.initial = self._view
         self._checkpoints: dict[int, ClusterView] = {1: self._view}
         self._checkpoint_interval = max(500, -(-recording.count // _CHECKPOINTS_MAX))
+        self._has_full_checkpoints = recording.frames[-1].offset <= _FULL_CHECKPOINTS_BYTES_MAX
         self._anchor = (time.monotonic(), recording.began_us)  # a wall-clock time, and the recording time then
         self._changed = asyncio.Event()
         self._closed = False
@@ -195,9 +202,8 @@ class Playback:
 
     def _move_to_event(self, number: int, at_us: Micros | None) -> ClusterView:
         """Rebuild the view after `number` events, and set the clock to `at_us` (None: the newest event's time)."""
-        checkpoint = max(position for position in self._checkpoints if position <= number)
-        start = checkpoint
-        view = self._checkpoints[checkpoint]
+        start = self._checkpoint_for(number)
+        view = self._checkpoints[start]
         if start <= self._next_event <= number:
             start = self._next_event
             view = self._view
@@ -210,10 +216,19 @@ class Playback:
         self._changed.set()
         return view
 
+    def _checkpoint_for(self, number: int) -> int:
+        """Return the newest checkpoint from which the complete view after `number` events can be rebuilt."""
+        newest = max(position for position in self._checkpoints if position <= number)
+        if self._has_full_checkpoints:
+            return newest
+        lab_times_us = {position: lab_us(view, view.now_us) for position, view in self._checkpoints.items()}
+        history_began_us = lab_times_us[newest] - HISTORY_US
+        return max((position for position, at_us in lab_times_us.items() if at_us < history_began_us), default=1)
+
     def _keep_checkpoint(self, position: int, view: ClusterView) -> None:
         """Keep the view at regular intervals, so that any position can be reached by replaying few events."""
         if position % self._checkpoint_interval == 0:
-            self._checkpoints[position] = view
+            self._checkpoints[position] = view if self._has_full_checkpoints else replace(view, heartbeat_reports={})
 
     def _take_due_events(self) -> tuple[Event, ...]:
         """Consume the events that are due at the playback clock, up to `_BATCH_MAX`."""

@@ -38,6 +38,7 @@ _CHAPTER_EVENTS: Final = frozenset(
         e.FaultBegan,
         e.FaultEnded,
         e.PlanChanged,
+        e.TuningChanged,
         e.FreezeChanged,
         e.CommandDone,
         e.TelemetryLost,
@@ -47,7 +48,7 @@ _CHAPTER_EVENTS: Final = frozenset(
 QUIET_US: Micros = SECOND
 # Shorter, so that consecutive operator actions get separate chapters while their consequences do not.
 OPERATOR_QUIET_US: Micros = SECOND // 2
-_OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.FreezeChanged)
+_OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.FreezeChanged)
 # Within this time, a killed process is reaped and a partition is in effect.
 _EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECTS = (e.PlanChanged, e.ProcessChanged)
@@ -359,6 +360,11 @@ def _missed_expectation_text(before: ClusterView, view: ClusterView, event: e.Co
     return f"missed: {event.text}" if event.outcome is CommandOutcome.MISSED else ""
 
 
+def _tuning_text(before: ClusterView, view: ClusterView, event: e.TuningChanged) -> str:
+    changed = before.tuning.describe_change(event.tuning) if before.tuning else ""
+    return changed and f"{'tuned' if event.cause == 'tune' else 'tuning reverted'}: {changed}"
+
+
 def _freeze_text(before: ClusterView, view: ClusterView, event: e.FreezeChanged) -> str:
     return (
         f"lab resumes after a freeze of {format_duration(event.at_us - before.now_us)}"
@@ -374,6 +380,7 @@ _EVENT_TEXTS: dict[type, Callable[[ClusterView, ClusterView, Any], str]] = {
     e.RoleTaken: _leader_text,
     e.FaultBegan: _fault_began_text,
     e.FaultEnded: _fault_ended_text,
+    e.TuningChanged: _tuning_text,
     e.FreezeChanged: _freeze_text,
     e.LightChanged: _check_text,
     e.CommandDone: _missed_expectation_text,

@@ -17,6 +17,7 @@ from cluster.core.types import NODES_MAX, SECOND, VALUE_BYTES_MAX, Micros, NodeI
 from cluster.telemetry import events as e
 from cluster.telemetry.fold import PROCESS_STATES
 from cluster.telemetry.membership_events import GroupChanged
+from cluster.telemetry.view import LINE_CHARS_MAX
 
 # Events arrive out of order, and a paused node reports late, but all timestamps come from one machine's clock.
 CLOCK_TOLERANCE_US: Micros = 60 * SECOND
@@ -83,8 +84,8 @@ def _is_plausible(event: e.Event, known: frozenset[NodeId]) -> bool:
     match event:
         case e.LabOpened():
             return _is_possible_lab(event, known)
-        case e.TuningChanged(tuning=tuning):
-            return tuning.is_plausible
+        case e.TuningChanged(tuning=tuning, changes=changes):
+            return tuning.is_plausible and all(len(field + value) <= LINE_CHARS_MAX for field, value in changes)
         case e.NodeEnlisted(node=node):
             return is_node_id(node) and len(known) <= NODES_MAX
         case e.PlanChanged(plan=plan, sides=sides):

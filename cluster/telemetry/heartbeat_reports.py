@@ -14,7 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Final
+from typing import Annotated, Final
 
 import msgspec
 from msgspec.structs import replace
@@ -34,6 +34,9 @@ REPORTS_MAX: Final = 1_200
 ARRIVALS_MAX: Final = 8
 NO_HEARTBEAT: Final = -1
 
+_MILLIS_MAX: Final = 1 << 40  # decades; a larger value is damage
+_Millis = Annotated[int, msgspec.Meta(ge=0, le=_MILLIS_MAX)]
+
 
 class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """What a report says about one peer. Times are in milliseconds on the observer's clock.
@@ -44,10 +47,10 @@ class PeerReport(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """
 
     alive: bool
-    silence_ms: int
-    mean_ms: int
-    std_ms: int
-    arrival_ages_ms: list[int]
+    silence_ms: Annotated[int, msgspec.Meta(ge=NO_HEARTBEAT, le=_MILLIS_MAX)]
+    mean_ms: _Millis
+    std_ms: _Millis
+    arrival_ages_ms: Annotated[list[_Millis], msgspec.Meta(max_length=ARRIVALS_MAX)]
 
 
 class PeerSample(msgspec.Struct, frozen=True):
@@ -106,6 +109,15 @@ _peer_decoder: Final = msgspec.msgpack.Decoder(PeerReport)
 def encode_report(tuning: Tuning, peers: Mapping[NodeId, PeerReport]) -> bytes:
     """Encode the value of `NodeState.heartbeats`. Peers are stored by number: 3 for n3."""
     return _encoder.encode((tuning, {int(peer[1:]): report for peer, report in peers.items()}))
+
+
+def decode_report(body: bytes) -> tuple[Tuning, dict[NodeId, PeerReport]] | None:
+    """Decode a whole report. Return None if it is empty or damaged."""
+    try:
+        tuning, peers = _report_decoder.decode(body)
+        return tuning, {f"n{number}": _peer_decoder.decode(peer) for number, peer in peers.items()}
+    except UNDECODABLE:
+        return None
 
 
 def with_heartbeat_report(view: ClusterView, state: NodeState) -> ClusterView:

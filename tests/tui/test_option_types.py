@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 import pytest
 
-from tui.option_types import DecimalNumber, NumberRange, OperationsPerSecond, corrected_spelling
+from tui.option_types import DecimalNumber, NumberRange, OperationsPerSecond, corrected_spelling, set_option
 
 
 @pytest.mark.parametrize(
@@ -41,3 +41,13 @@ def test_range_is_inclusive_and_bounded() -> None:
 def test_spelling_is_corrected_only_for_known_names() -> None:
     assert corrected_spelling("Pre-Vote", ["pre_vote"]) == "pre_vote"
     assert corrected_spelling("prevote", ["pre_vote"]) == "prevote"
+
+
+def test_set_option_is_repeatable_and_canonical():
+    command = set_option(click.Command("x"))
+    context = command.make_context("x", ["--set", "Fan-Out=2", "--set", " interval = 0.5 s"])
+    assert context.params["tuning"] == (("fanout", "2"), ("interval", "500ms"))
+    with pytest.raises(click.BadParameter):
+        command.make_context("x", ["--set", "fanout=0"])
+    offers = [command.params[0].shell_complete(context, typed) for typed in ("f", "detector=c")]
+    assert [[item.value for item in items] for items in offers] == [["fanout="], ["detector=cassandra"]]

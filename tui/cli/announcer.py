@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterable
 from cluster.commands import display_command, verb_at
 from cluster.core.types import MS, SECOND, Micros
 from cluster.telemetry.command_outcome import CommandOutcome
-from cluster.telemetry.events import CommandDone, Event
+from cluster.telemetry.events import CommandDone, Event, TuningChanged
 from cluster.telemetry.view import ClusterView, PastFault, display_end_reason
 from tui.modes.lab.panes.narrator import sentence_and_hint, sentence_for_listener, situation
 from tui.modes.lab.panes.plain_text import plain, with_full_stop
@@ -28,18 +28,28 @@ OUTCOME_LABELS: dict[str, str] = {
 
 
 def describe_command_results(batch: Iterable[Event], client_name: str) -> list[str]:
-    """Describe the results of the commands that client `client_name` sent. New faults are left to the `Announcer`."""
+    """Describe the results of the commands that client `client_name` sent, and the tunings of other clients."""
     lines = []
-    for event_done in (event for event in batch if isinstance(event, CommandDone) and event.seat == client_name):
-        verb = verb_at(event_done.text)
-        command = display_command(event_done.text)
-        if event_done.outcome in OUTCOME_LABELS:
-            lines.append(f"{OUTCOME_LABELS[event_done.outcome]}: {command}: {event_done.answer}.")
-        elif not event_done.ok:
-            lines.append(f"Rejected: {event_done.answer or command}.")
-        elif verb is None or not verb.lasts:
-            lines.append(f"Done: {command}{f': {event_done.answer}' if event_done.answer else ''}.")
-    return [plain(line) for line in lines]
+    for event in batch:
+        if isinstance(event, CommandDone) and event.seat == client_name:
+            lines.append(_describe_result(event))
+        elif isinstance(event, TuningChanged) and event.by != client_name:
+            action = "changed" if event.cause == "tune" else "reverted"
+            lines.append(f"Tuning {action} by {event.by}. The values are now: {event.tuning.describe()}.")
+    return [plain(line) for line in lines if line]
+
+
+def _describe_result(done: CommandDone) -> str:
+    """Describe the result of a command. Return "" for a new fault, which the `Announcer` reports."""
+    verb = verb_at(done.text)
+    command = display_command(done.text)
+    if done.outcome in OUTCOME_LABELS:
+        return f"{OUTCOME_LABELS[done.outcome]}: {command}: {done.answer}."
+    if not done.ok:
+        return f"Rejected: {done.answer or command}."
+    if verb is not None and verb.lasts:
+        return ""
+    return f"Done: {command}: {done.answer}." if done.answer else f"Done: {command}."
 
 
 def _describe_fault_end(past: PastFault) -> str:

@@ -9,6 +9,7 @@ from cluster.commands.dialect import incident_dialect
 from cluster.commands.line_reader import LEASE_MAX_US
 from cluster.commands.normalization import strip_zero_width
 from cluster.commands.settings import setting_sections
+from cluster.commands.tuning import TUNABLE_FIELDS
 from cluster.commands.verbs.data import READ_MODES
 from cluster.commands.verbs.network import PARTITION_SHAPES
 from cluster.commands.verbs.scripting import CLUSTER_CONDITIONS, NODE_STATES
@@ -47,6 +48,12 @@ def toggle_settings(draw: st.DrawFn) -> model.SetToggle:
     field = draw(st.sampled_from(sorted(setting_sections())))
     value = draw(st.sampled_from(["on", "off", "150ms", "2s", "1", "3", "600", "8.5", "akka", "timeout"]))
     return model.SetToggle(field, value)
+
+
+@st.composite
+def tunings(draw: st.DrawFn) -> model.Tune:
+    fields = draw(st.lists(st.sampled_from(list(TUNABLE_FIELDS.values())), unique=True))
+    return model.Tune(tuple((field.name, draw(st.sampled_from(field.examples))) for field in fields))
 
 
 processes = st.sampled_from(["w1", "w2", "payd"])
@@ -103,6 +110,7 @@ COMMANDS: dict[type, st.SearchStrategy[model.Command]] = {
     model.Workload: st.builds(model.Workload, st.one_of(st.none(), st.integers(0, 100_000))),
     model.Rumour: st.builds(model.Rumour, st.one_of(st.just(""), texts)),
     model.SetToggle: toggle_settings(),
+    model.Tune: tunings(),
     model.Every: st.tuples(
         st.integers(100_000, LEASE_MAX_US),
         for_us,

@@ -66,6 +66,10 @@ NODES = ["n1", "n2", "n3"]
         ("expect leader ", ["leader", "not", "up", "paused", "down", "suspected", "voter", "within", "for"]),
         ("expect n3 not u", ["up"]),
         ("expect n3 up within ", ["1s", "3s", "5s", "10s", "30s"]),
+        ("tune t", ["threshold", "timeout"]),
+        ("tune detector ", ["akka", "normal", "cassandra", "timeout"]),
+        ("tune detector timeout ", ["threshold", "acceptable-pause", "timeout", "fanout", "interval"]),
+        ("tune detector timeout timeout 5", ["500ms", "5s"]),
         ("x" * 501, []),
     ],
 )

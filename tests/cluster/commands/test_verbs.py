@@ -42,6 +42,7 @@ PROMISED = [
     "get",
     "workload",
     "rumour",
+    "tune",
     "set",
     "reset",
     "every",

@@ -404,3 +404,13 @@ def test_events_may_refer_to_a_node_after_it_joins(tmp_path: Path) -> None:
     recording = Recording(_file(tmp_path, *_frames([EVENTS, later])))
     assert recording.note == ""
     assert _all(recording) == EVENTS + later
+
+
+def test_seek_rebuilds_the_heartbeat_history_that_checkpoints_omit(tmp_path, monkeypatch):
+    monkeypatch.setattr("cluster.session.playback._FULL_CHECKPOINTS_BYTES_MAX", 0)
+    events = [opened(), *(state("n1", tick * SECOND // 20, heartbeats=b"report") for tick in range(1, 2_400))]
+    playback = Playback.open(_file(tmp_path, *_frames([events[:1], events[1:]])))
+    for second in (119, 101, 26):
+        assert playback.seek(second * SECOND) == fold_all(EMPTY, events[: second * 20 + 1])
+    assert not any(view.heartbeat_reports for view in playback._checkpoints.values())
+    playback.recording.close()

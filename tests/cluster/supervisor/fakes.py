@@ -35,6 +35,7 @@ class FakeProcessOwner(ProcessOwner):
         super().__init__(0, cast(socket.socket, None), Path())
         self.sent: list[tuple[str, str]] = []
         self.spawned: list[str] = []
+        self.payloads: dict[str, bytes] = {}
         self._answers: list[Report] = []
         self._alive: dict[str, bool] = {}  # name -> stopped
         self._last_pid = 1_000
@@ -43,6 +44,7 @@ class FakeProcessOwner(ProcessOwner):
         self._log_offsets[log] = log_size(log)
         self._last_pid += 1
         self.spawned.append(name)
+        self.payloads[name] = payload
         self._alive[name] = False
         self._answers.append(Started(name, self._last_pid, 0))
 

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
+from cluster.commands.tuning import Tuning
+from cluster.core.policy import Policy
 from cluster.core.types import NodeId
 from cluster.telemetry import events as e
 
 NODES = ("n1", "n2", "n3")
+TUNING = Tuning.from_policy(Policy())
 
 
 def opened(at_us: int = 0, nodes: tuple[NodeId, ...] = NODES, voters: tuple[NodeId, ...] | None = None) -> e.LabOpened:
@@ -28,6 +33,14 @@ def opened(at_us: int = 0, nodes: tuple[NodeId, ...] = NODES, voters: tuple[Node
         version="0",
         mistakes=(),
     )
+
+
+def opened_with_tuning(nodes: tuple[NodeId, ...] = NODES) -> e.LabOpened:
+    return replace(opened(nodes=nodes), tuning=TUNING)
+
+
+def tuned(at_us: int, cause: str = "tune", by: str = "ada", **values: object) -> e.TuningChanged:
+    return e.TuningChanged(at_us, replace(TUNING, **values), cause, by)
 
 
 def process(node: NodeId, state: str, at_us: int, epoch: int = 1) -> e.ProcessChanged:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from cluster.core.types import MS, SECOND
 from cluster.telemetry.events import ENDED_BY_CRASH, ENDED_WITH_LAB, CommandDone
 from cluster.telemetry.view import ClusterView, PastFault
+from tests.cluster.telemetry.sample_events import tuned
 from tests.tui import sample_views as views
 from tui.cli.announcer import MAX_DELAY_US, SETTLED_US, Announcer, describe_command_results
 from tui.modes.lab.panes import narrator
@@ -84,3 +85,9 @@ def test_only_own_command_results_are_reported() -> None:
 def test_commands_are_suggested_only_to_operators() -> None:
     assert "restart all" not in heard(Announcer(), views.crashed_follower(), 0)[-1]
     assert "restart all" in heard(Announcer(advises=True), views.crashed_follower(), 0)[-1]
+
+
+def test_tuning_is_announced_only_to_the_other_clients():
+    batch = [tuned(5, by="ada", threshold=12.0)]
+    assert describe_command_results(batch, "ada") == []
+    assert "threshold 12" in describe_command_results(batch, "bob")[0]
