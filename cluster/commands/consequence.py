@@ -23,7 +23,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
         command.resolved(roster)
         return consequence(command.command, roster)
     if not command.drawn:
-        return _consequence_now(command, roster)
+        return _consequence_for_one_choice(command, roster)
     if isinstance(command, model.Wipe):
         return "Erases the disk of a randomly chosen node. This cannot be undone."
     warnings = list[str]()
@@ -31,7 +31,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
     choices = range(max(1, len(roster.running)))
     for choice in choices:
         try:
-            warnings += filter(None, [_consequence_now(command, replace(roster, draw=choice))])
+            warnings += filter(None, [_consequence_for_one_choice(command, replace(roster, draw=choice))])
         except UsageError as error:
             errors.append(error)
     if len(errors) == len(choices):
@@ -39,7 +39,7 @@ def consequence(command: BaseCommand, roster: Roster) -> str | None:
     return f"'any' picks a random node. Worst case: {warnings[0]}" if warnings else None
 
 
-def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
+def _consequence_for_one_choice(command: BaseCommand, roster: Roster) -> str | None:
     """Return the warning for one resolution of the command, in which `roster.draw` selects the node for `any`."""
     resolved = command.resolved(roster)
     match resolved:
@@ -66,8 +66,8 @@ def _consequence_now(command: BaseCommand, roster: Roster) -> str | None:
     if connected < needed <= _largest_connected_group(roster):
         left = f"at most {connected} of {voters} voters stay connected" if connected else "no voter is left"
         return f"Quorum will be lost: {left}, {impact}"
-    writable = _largest_storing_group(after)
-    if writable < needed <= _largest_storing_group(roster):
+    writable = _largest_writable_group(after)
+    if writable < needed <= _largest_writable_group(roster):
         count = f"Only {writable} of {voters}" if writable else f"None of the {voters}"
         return f"{count} voters will be able to write to disk, {impact}"
     return None
@@ -91,7 +91,7 @@ def _largest_connected_group(roster: Roster) -> int:
     return max(map(len, _voters_reached(roster)), default=0)
 
 
-def _largest_storing_group(roster: Roster) -> int:
+def _largest_writable_group(roster: Roster) -> int:
     """Return the most voters with a working disk that any running voter reaches. Its own disk need not work."""
     return max((sum(node not in roster.diskless for node in group) for group in _voters_reached(roster)), default=0)
 

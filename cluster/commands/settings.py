@@ -31,7 +31,7 @@ _SAFEGUARDS = ("pre_vote", "check_quorum")
 DETECTOR_NAMES = ("akka", "normal", "cassandra", "timeout")
 
 # A value that matches is stored as it was typed. Other values are rewritten in canonical form.
-_KEPT_AS_WRITTEN = re.compile(r"[A-Za-z0-9.µ]+\Z")
+_VERBATIM_VALUE = re.compile(r"[A-Za-z0-9.µ]+\Z")
 
 # Inclusive limits. With a timer below a millisecond, a node would do nothing else.
 _DURATION_US = (MS, 3_600 * SECOND)
@@ -64,7 +64,7 @@ def validate_setting(setting: Word, value: Word) -> tuple[str, str]:
     parsed = _parse_value(field, value.text)
     if parsed is None:
         raise invalid_word(value, f"a valid value for {field}: {_expected_values_text(field)}")
-    if _KEPT_AS_WRITTEN.match(value.text) and not isinstance(parsed, str):
+    if _VERBATIM_VALUE.match(value.text) and not isinstance(parsed, str):
         return field, value.text
     return field, _format_value(field, parsed)
 

@@ -1,5 +1,8 @@
 """Active faults as leases, each with an owner, an effect and a deadline.
 
+A lease here is the record of one injected fault, which ends when it expires or is healed. It is unrelated to the leases
+of Raft reads and of the key-value store.
+
 Invariants:
 - Faults may overlap. The state of a node or link is computed from all leases, never from the latest change alone.
 - A crash ends the node's pauses, because the process that replaces it was never stopped.
@@ -71,8 +74,8 @@ class LeaseTable:
     def __len__(self) -> int:
         return len(self._leases)
 
-    def __contains__(self, number: int) -> bool:
-        return number in self._leases
+    def __contains__(self, fault_id: int) -> bool:
+        return fault_id in self._leases
 
     def active(self) -> tuple[Lease, ...]:
         """Return all leases, oldest first."""
@@ -112,10 +115,10 @@ class LeaseTable:
         for wanted in heal.ids:
             if wanted not in self._leases:
                 raise UsageError(f"fault #{wanted} is not active{self._describe_active_ids()}")
-        touching = (
+        matches = (
             lease for lease in self._leases.values() if lease.id in heal.ids or set(heal.targets) & set(lease.targets)
         )
-        return tuple(touching)
+        return tuple(matches)
 
     def _describe_active_ids(self) -> str:
         if not self._leases:
@@ -133,14 +136,14 @@ class LeaseTable:
         """Create the lease of a resolved fault. Raises `UsageError` at the limit, or if the fault has no effect."""
         if len(self._leases) >= LEASES_MAX:
             raise UsageError(f"the limit of {LEASES_MAX} active faults is reached: heal some first")
-        number = self._last_id + 1
-        plan = _plan_of(command, roster, number)
+        fault_id = self._last_id + 1
+        plan = _plan_of(command, roster, fault_id)
         if not plan.links and not plan.nodes and not isinstance(command, model.Pause | model.Crash | model.Every):
             raise UsageError(f"{display_command(command.canonical())} affects no link: choose other nodes")
-        self._last_id = number
+        self._last_id = fault_id
         duration_us = lasting(command)
         lease = Lease(
-            id=number,
+            id=fault_id,
             command=command,
             asked=asked,
             by=by,
@@ -149,7 +152,7 @@ class LeaseTable:
             until_us=self._now_or_freeze_time(now) + round(duration_us / self.pace) if duration_us else 0,
             plan=plan,
         )
-        self._leases[number] = lease
+        self._leases[fault_id] = lease
         self._bump_plan_version(lease)
         return lease
 
@@ -157,9 +160,9 @@ class LeaseTable:
         """Return the start of the current freeze, or else `now`. A lease granted in a freeze runs from the thaw."""
         return now if self._frozen_since is None else self._frozen_since
 
-    def end(self, number: int) -> Lease:
+    def end(self, fault_id: int) -> Lease:
         """Remove the lease with this id and return it."""
-        lease = self._leases.pop(number)
+        lease = self._leases.pop(fault_id)
         self._bump_plan_version(lease)
         return lease
 
@@ -192,9 +195,9 @@ class LeaseTable:
             return ()
         frozen_us = now - self._frozen_since
         self._frozen_since = None
-        for number, lease in self._leases.items():
+        for fault_id, lease in self._leases.items():
             if lease.until_us:
-                self._leases[number] = msgspec.structs.replace(lease, until_us=lease.until_us + frozen_us)
+                self._leases[fault_id] = msgspec.structs.replace(lease, until_us=lease.until_us + frozen_us)
         return self.active()
 
     def set_pace(self, pace: float, now: Micros) -> tuple[Lease, ...]:
@@ -203,9 +206,9 @@ class LeaseTable:
         time_scale = self.pace / pace
         self.pace = pace
         self._version += 1
-        for number, lease in self._leases.items():
+        for fault_id, lease in self._leases.items():
             if lease.until_us:
-                self._leases[number] = msgspec.structs.replace(
+                self._leases[fault_id] = msgspec.structs.replace(
                     lease, until_us=at_us + round((lease.until_us - at_us) * time_scale)
                 )
         return self.active()
@@ -227,10 +230,10 @@ def describe_ended(leases: tuple[Lease, ...]) -> str:
     return text + more + (f" ({'; '.join(residues)})" if residues else "")
 
 
-def _plan_of(command: model.Leased, roster: Roster, number: int) -> FaultPlan:
+def _plan_of(command: model.Leased, roster: Roster, fault_id: int) -> FaultPlan:
     """Build the link and node faults of a single resolved command."""
     nodes = tuple(_node_fault(command, node) for node in getattr(command, "targets", ()) if _is_node_fault(command))
-    links = tuple(_link_fault(command, source, target, number) for source, target in command.links_touched(roster))
+    links = tuple(_link_fault(command, source, target, fault_id) for source, target in command.links_touched(roster))
     return FaultPlan(links=links, nodes=nodes)
 
 
@@ -238,19 +241,19 @@ def _is_node_fault(command: model.Leased) -> bool:
     return isinstance(command, model.Skew | model.Drift | model.Disk)
 
 
-def _link_fault(command: model.Leased, source: NodeId, target: NodeId, number: int) -> LinkFault:
+def _link_fault(command: model.Leased, source: NodeId, target: NodeId, fault_id: int) -> LinkFault:
     match command:
         case model.Slow(delay_us=delay, jitter_us=jitter):
-            return LinkFault(source, target, delay_us=delay, jitter_us=jitter, lease=number)
+            return LinkFault(source, target, delay_us=delay, jitter_us=jitter, lease=fault_id)
         case model.Spoil(verb="loss", chance=chance):
-            return LinkFault(source, target, loss=chance, lease=number)
+            return LinkFault(source, target, loss=chance, lease=fault_id)
         case model.Spoil(verb="dup", chance=chance):
-            return LinkFault(source, target, duplicate=chance, lease=number)
+            return LinkFault(source, target, duplicate=chance, lease=fault_id)
         case model.Spoil(verb="reorder", chance=chance):
-            return LinkFault(source, target, reorder=chance, lease=number)
+            return LinkFault(source, target, reorder=chance, lease=fault_id)
         case model.Throttle(bytes_per_s=rate):
-            return LinkFault(source, target, bytes_per_s=rate, lease=number)
-    return LinkFault(source, target, cut=True, lease=number)
+            return LinkFault(source, target, bytes_per_s=rate, lease=fault_id)
+    return LinkFault(source, target, cut=True, lease=fault_id)
 
 
 def _node_fault(command: model.Leased, node: NodeId) -> NodeFault:

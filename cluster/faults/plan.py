@@ -129,7 +129,7 @@ def _combined_chance(first: float, second: float) -> float:
     return 1.0 - (1.0 - first) * (1.0 - second)
 
 
-_DISK_WORST_LAST = ("ok", "slow", "hang", "fail")
+_DISK_MODES_BY_SEVERITY = ("ok", "slow", "hang", "fail")
 
 
 def _compose_node_faults(first: NodeFault, second: NodeFault) -> NodeFault:
@@ -137,7 +137,7 @@ def _compose_node_faults(first: NodeFault, second: NodeFault) -> NodeFault:
         node=first.node,
         skew_us=first.skew_us + second.skew_us,
         drift=min(max(first.drift * second.drift, DRIFT_MIN), DRIFT_MAX),
-        disk=max(first.disk, second.disk, key=_DISK_WORST_LAST.index),
+        disk=max(first.disk, second.disk, key=_DISK_MODES_BY_SEVERITY.index),
         disk_delay_us=first.disk_delay_us + second.disk_delay_us,
     )
 
@@ -157,23 +157,23 @@ def partition_sides(plan: FaultPlan, nodes: Iterable[NodeId]) -> tuple[tuple[Nod
 
     Two nodes count as connected unless both directions are blocked, so a one-way partition does not separate them.
     """
-    severed = {(link.source, link.target) for link in plan.links if link.cut}
-    waiting = sorted_by_number(nodes)
+    blocked = {(link.source, link.target) for link in plan.links if link.cut}
+    unassigned = sorted_by_number(nodes)
     sides: list[tuple[NodeId, ...]] = []
-    while waiting:
-        side = _reachable(waiting[0], waiting, severed)
-        sides.append(tuple(node for node in waiting if node in side))
-        waiting = [node for node in waiting if node not in side]
+    while unassigned:
+        side = _reachable(unassigned[0], unassigned, blocked)
+        sides.append(tuple(node for node in unassigned if node in side))
+        unassigned = [node for node in unassigned if node not in side]
     return tuple(sorted(sides, key=lambda side: (-len(side), node_number(side[0]))))
 
 
-def _reachable(start: NodeId, among: list[NodeId], severed: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
+def _reachable(start: NodeId, among: list[NodeId], blocked: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
     seen = {start}
     frontier = [start]
     while frontier:
         node = frontier.pop()
         for other in among:
-            if other not in seen and not ((node, other) in severed and (other, node) in severed):
+            if other not in seen and not ((node, other) in blocked and (other, node) in blocked):
                 seen.add(other)
                 frontier.append(other)
     return seen

@@ -76,7 +76,7 @@ class GossipEndpoint(asyncio.DatagramProtocol):
         self._deliver_message(datagram.sender, datagram.message)
 
     def error_received(self, error: Exception) -> None:
-        """Ignore errors such as "port unreachable". The failure detector notices dead peers by itself."""
+        """Ignore every socket error, typically "port unreachable". The failure detector notices dead peers."""
 
     def close(self) -> None:
         if self._transport is not None:

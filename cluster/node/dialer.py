@@ -45,7 +45,7 @@ class Dialer:
             while True:
                 if await self._attempt():
                     backoff_s = BACKOFF_MIN_S
-                await self._pause(backoff_s * (0.5 + self._rng.random()))
+                await self._back_off(backoff_s * (0.5 + self._rng.random()))
                 backoff_s = min(2 * backoff_s, BACKOFF_MAX_S)
         finally:
             self.send_queue.disconnect()
@@ -66,9 +66,9 @@ class Dialer:
             connection.transport.abort()
         return connection.accepted
 
-    async def _pause(self, pause_s: float) -> None:
+    async def _back_off(self, delay_s: float) -> None:
         try:
-            async with asyncio.timeout(pause_s):
+            async with asyncio.timeout(delay_s):
                 await self._redial_requested.wait()
         except TimeoutError:
             return

@@ -1,5 +1,7 @@
 """Applies the fault plan to a node's incoming and outgoing messages. The caller supplies the time.
 
+The shim sits between the transport and the sockets, so network faults need no firewall rules or privileges.
+
 Invariants:
 - A partition is enforced at both ends, and again when a delayed message is released. Other faults apply at the sender.
 - The delay queue is limited in messages and bytes. Overflow is dropped and counted like any other loss.
@@ -15,8 +17,8 @@ from typing import Any, Final
 from cluster.core.types import SECOND, Micros, NodeId, Rng
 from cluster.faults.plan import FaultPlan, LinkFault, NodeFault, decide
 
-HELD_MESSAGES_MAX: Final = 8_192
-HELD_BYTES_MAX: Final = 32 * 1024 * 1024
+DELAYED_MESSAGES_MAX: Final = 8_192
+DELAYED_BYTES_MAX: Final = 32 * 1024 * 1024
 # A throttled link has a finite buffer: a message that would wait longer than this is dropped.
 THROTTLE_WAIT_MAX_US: Final[Micros] = 5 * SECOND
 
@@ -144,7 +146,7 @@ class FaultShim:
         return free_at_us - now_us
 
     def _delay_message(self, due_us: Micros, to: NodeId, data: bytes, deliver: Deliver) -> None:
-        if len(self._delayed_messages) >= HELD_MESSAGES_MAX or self._delayed_bytes + len(data) > HELD_BYTES_MAX:
+        if len(self._delayed_messages) >= DELAYED_MESSAGES_MAX or self._delayed_bytes + len(data) > DELAYED_BYTES_MAX:
             self._drop(to, data, "throttle", 0)
             return
         self._last_sequence += 1

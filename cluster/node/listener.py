@@ -67,7 +67,7 @@ class ConnectionRegistry:
     def __init__(self, identity: Identity, openers: dict[str, OpenSession], warnings: WarningLog) -> None:
         self.identity = identity
         self.openers = openers
-        self.complaints = warnings
+        self.warnings = warnings
         self.connections: set[InboundConnection] = set()
         self._unauthenticated: dict[InboundConnection, None] = {}  # oldest first
         self._closed = False
@@ -85,7 +85,7 @@ class ConnectionRegistry:
         if self._closed:
             return False
         if len(self._unauthenticated) >= UNAUTHENTICATED_MAX or len(self.connections) >= CONNECTIONS_MAX:
-            self.complaints.add("crowded", "too many connections: closed the oldest unauthenticated one")
+            self.warnings.add("crowded", "too many connections: closed the oldest unauthenticated one")
             oldest = next(iter(self._unauthenticated), None)
             if oldest is None:
                 return False
@@ -143,7 +143,7 @@ class InboundConnection(asyncio.Protocol):
             else:
                 self._session.bodies(bodies)
         except ProtocolError as error:
-            self._registry.complaints.add("garbage", f"connection closed: {error}")
+            self._registry.warnings.add("garbage", f"connection closed: {error}")
             self.abort()
 
     def pause_writing(self) -> None:
@@ -190,9 +190,7 @@ class InboundConnection(asyncio.Protocol):
             self._deadline = None
 
     def _proof_timed_out(self) -> None:
-        self._registry.complaints.add(
-            "silent", f"connection closed: not authenticated within {HANDSHAKE_TIMEOUT_S:g} s"
-        )
+        self._registry.warnings.add("silent", f"connection closed: not authenticated within {HANDSHAKE_TIMEOUT_S:g} s")
         self.abort()
 
 

@@ -47,7 +47,7 @@ def run(spec: bytes) -> None:
 
 async def _run_node(spec: NodeSpec) -> int:
     loop = asyncio.get_running_loop()
-    node = Node(spec, _exit_on_hang_up)
+    node = Node(spec, _exit_on_disconnect)
     loop.add_signal_handler(signal.SIGTERM, node.end)
     loop.set_exception_handler(lambda _, context: _callback_failed(node, context))
     try:
@@ -70,7 +70,7 @@ def _callback_failed(node: Node, context: dict[str, Any]) -> None:
         node.fail_internally(error if isinstance(error, BaseException) else RuntimeError(message))
 
 
-def _exit_on_hang_up(reason: str) -> None:
+def _exit_on_disconnect(reason: str) -> None:
     _exit(EXIT_ENVIRONMENT if reason else EXIT_OK, reason)
 
 

@@ -55,12 +55,12 @@ def _read_damaged_log(directory: Path) -> SalvagedLog:
     paths = segment_files.list_segments(directory)
     if snapshot is not None and not paths:
         damage.append(segment_files.missing_log_error(directory, snapshot))
-    stretches = list(_undamaged_replays(paths, damage))
-    last_seen = max([*(replay.last_index for replay, _ in stretches), *map(_last_index_after_damage, damage)])
+    intact_parts = list(_undamaged_replays(paths, damage))
+    last_seen = max([*(replay.last_index for replay, _ in intact_parts), *map(_last_index_after_damage, damage)])
     best = None
     cut_bytes = 0
     first_error = None
-    for replay, torn_bytes in stretches:
+    for replay, torn_bytes in intact_parts:
         try:
             replay.reconcile(snapshot, str(directory))
         except CorruptLog as error:

@@ -129,13 +129,15 @@ class SegmentedLog:
 
     def fits(self, persists: Sequence[Persist]) -> bool:
         """Return whether `persists` can be written without a new segment or a snapshot, both of which are slow."""
-        room = self._tail.size - self._tail.offset
+        free_bytes = self._tail.size - self._tail.offset
         for persist in persists:
             if persist.snapshot is not None:
                 return False
             entries = persist.entries
-            room -= _RECORD_OVERHEAD_BYTES + sum(map(len, map(_data, entries))) + _ENTRY_OVERHEAD_BYTES * len(entries)
-        return room >= 0
+            free_bytes -= (
+                _RECORD_OVERHEAD_BYTES + sum(map(len, map(_data, entries))) + _ENTRY_OVERHEAD_BYTES * len(entries)
+            )
+        return free_bytes >= 0
 
     def record_commit(self, commit: int) -> None:
         """Write the commit index at shutdown, if it has advanced since startup and fits. Raises `OSError`."""
@@ -166,10 +168,10 @@ class SegmentedLog:
         self._tail = SegmentTail(newest.path, replay.segments, newest.size, newest.written)
         return newest.cut_bytes
 
-    def _create_segment(self, number: int, first_sequence: int, room_bytes: int) -> SegmentTail:
-        """Durably create a segment with room for `room_bytes`. All earlier records must be durable."""
+    def _create_segment(self, number: int, first_sequence: int, min_free_bytes: int) -> SegmentTail:
+        """Durably create a segment with room for `min_free_bytes`. All earlier records must be durable."""
         header = wal.SegmentHeader(number, first_sequence, self._writer.salt)
-        path, self._header = segment_files.create(self._directory, self._directory_fd, header, room_bytes)
+        path, self._header = segment_files.create(self._directory, self._directory_fd, header, min_free_bytes)
         return SegmentTail(path, number, self._header.length, wal.SEGMENT_HEADER_BYTES)
 
 

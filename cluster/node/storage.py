@@ -36,7 +36,7 @@ from cluster.node.segments import SegmentedLog
 GROUP_MAX: Final = 256
 # Requests that are not yet durable. Raft's flow control stays far below this, so reaching it counts as a disk failure.
 PENDING_WRITES_MAX: Final = 8_192
-_SAMPLES = 32
+_FSYNC_SAMPLES_MAX = 32
 # After a write on the event loop that takes longer than this, the storage thread takes over for a while.
 SLOW_WRITE_US: Final = 20_000
 THREAD_AFTER_SLOW_WRITE_US: Final = 1_000_000
@@ -80,7 +80,7 @@ class Storage:
         self._writes_in_thread = 0  # handed to the thread and not yet durable
         self._use_thread_until_us: Micros = 0
         self._has_disk_failed = False
-        self._fsyncs_us: deque[Micros] = deque(maxlen=_SAMPLES)
+        self._fsyncs_us: deque[Micros] = deque(maxlen=_FSYNC_SAMPLES_MAX)
         self._thread = threading.Thread(target=self._run_thread, name="storage", daemon=True)
         self._thread.start()
 

@@ -71,7 +71,7 @@ class LiveSession:
         self, run_dir: Path, connection: _Connection, process: subprocess.Popen[bytes] | None, keep: bool
     ) -> None:
         self.run_dir = run_dir
-        self._line = connection
+        self._connection = connection
         self._process = process
         self._keep = keep
         self._last_request = 0
@@ -111,7 +111,7 @@ class LiveSession:
         path = str(run_dir / rundir.SOCKET_NAME)
         try:
             await asyncio.get_running_loop().create_unix_connection(lambda: connection, path)
-            connection.send(CONTROL, Hello("seat", name or _user(), observer=observer))
+            connection.send(CONTROL, Hello("seat", name or _default_client_name(), observer=observer))
             await asyncio.wait_for(connection.welcomed.wait(), _WELCOME_WITHIN_S)
         except (OSError, TimeoutError) as error:
             connection.abort()
@@ -127,18 +127,18 @@ class LiveSession:
 
     @property
     def observer(self) -> bool:
-        return self._line.observer
+        return self._connection.observer
 
     @property
     def initial(self) -> ClusterView:
         """The state of the lab when this client attached."""
-        assert self._line.welcome is not None, "a session begins with its welcome"
-        return self._line.welcome.view
+        assert self._connection.welcome is not None, "a session begins with its welcome"
+        return self._connection.welcome.view
 
     @property
     def name(self) -> str:
-        assert self._line.welcome is not None, "a session begins with its welcome"
-        return self._line.welcome.seat
+        assert self._connection.welcome is not None, "a session begins with its welcome"
+        return self._connection.welcome.seat
 
     @property
     def supervisor_pid(self) -> int | None:
@@ -152,7 +152,7 @@ class LiveSession:
         parse(text)
         await self._limit_command_rate()
         self._last_request += 1
-        self._line.send(CONTROL, SubmitCommand(self._last_request, text))
+        self._connection.send(CONTROL, SubmitCommand(self._last_request, text))
         return self._last_request
 
     async def _limit_command_rate(self) -> None:
@@ -166,39 +166,39 @@ class LiveSession:
 
     def subscribe_to_trace(self, on_trace: Callable[[TraceBatch | BreakpointReached], None]) -> None:
         """Subscribe to breakpoint hits and to the nodes' trace reports, which `messages on` enables."""
-        self._line.on_trace = on_trace
-        self._line.send(CONTROL, SubscribeTrace())
+        self._connection.on_trace = on_trace
+        self._connection.send(CONTROL, SubscribeTrace())
 
     def set_breakpoints(self, texts: tuple[str, ...]) -> None:
         """Replace the breakpoint patterns. The lab freezes when a node matches one, and subscribers get the hit."""
-        self._line.send(CONTROL, SetBreakpoints(texts))
+        self._connection.send(CONTROL, SetBreakpoints(texts))
 
     def resume_lab(self, lose: tuple[NodeId, ...] = ()) -> None:
         """Resume a frozen lab. The nodes in `lose` drop the message at which they stopped."""
-        self._line.send(CONTROL, ResumeNodes(lose))
+        self._connection.send(CONTROL, ResumeNodes(lose))
 
     def pause_events(self) -> None:
         """Pause the event stream, but stay attached."""
-        self._line.send(CONTROL, PauseEvents(True))
+        self._connection.send(CONTROL, PauseEvents(True))
 
     def resume_events(self, on_view: Callable[[ClusterView], None]) -> None:
         """Resume the event stream. `on_view(view)` receives the current state, from which `events` continues."""
-        self._line.on_view = on_view
-        self._line.send(CONTROL, PauseEvents(False))
+        self._connection.on_view = on_view
+        self._connection.send(CONTROL, PauseEvents(False))
 
     def peek(self, on_batch: Callable[[tuple[Event, ...]], None]) -> None:
         """Pass each batch to `on_batch` on arrival, until `events` is first read. `events` still yields them all."""
-        self._line.peek = on_batch
+        self._connection.peek = on_batch
 
     async def events(self) -> AsyncIterator[tuple[Event, ...]]:
         """Yield event batches until the lab stops or this session closes. Raise `LostSupervisor` on a disconnect."""
-        self._line.peek = None
+        self._connection.peek = None
         while True:
-            batch = await self._line.next()
+            batch = await self._connection.next()
             if batch is None:
                 break
             yield batch
-        if self._line.received_lab_closed or self._closing:
+        if self._connection.received_lab_closed or self._closing:
             return
         if await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _EXIT_TIMEOUT_S):
             raise LostSupervisor("disconnected by the supervisor: this client fell too far behind in reading events")
@@ -215,16 +215,20 @@ class LiveSession:
         if self._closing:
             return
         self._closing = True
-        lost_before = self._line.lost
-        self._line.disable_backpressure()
-        self._line.send(CONTROL, Goodbye(end))
-        hung_up = await self._line.wait_lost(_END_WITHIN_S)
-        self._line.abort()
+        lost_before = self._connection.lost
+        self._connection.disable_backpressure()
+        self._connection.send(CONTROL, Goodbye(end))
+        has_disconnected = await self._connection.wait_lost(_END_WITHIN_S)
+        self._connection.abort()
         if self._process is not None:
             # A disconnect without `LabClosed` means that the lab keeps running: it is kept, or has other operators.
-            keeps_running = hung_up and not lost_before and not self._line.received_lab_closed
-            await self._end_process(self._process, stays=keeps_running or (self._keep and not end), answers=hung_up)
-        if self._line.received_lab_closed:  # the supervisor then removes its directory, and releases its lock last
+            keeps_running = has_disconnected and not lost_before and not self._connection.received_lab_closed
+            await self._end_process(
+                self._process, leave_running=keeps_running or (self._keep and not end), is_responsive=has_disconnected
+            )
+        if (
+            self._connection.received_lab_closed
+        ):  # the supervisor then removes its directory, and releases its lock last
             await asyncio.to_thread(_is_supervisor_alive_after, self.run_dir, _END_WITHIN_S)
         if not (self._keep and not end):
             _remove_stale_run_dirs(self.run_dir)
@@ -239,17 +243,17 @@ class LiveSession:
             return ""
         return f" ({describe_exit(status, read_log_tail(self.run_dir / 'log' / 'supervisor.log')).how})"
 
-    async def _end_process(self, process: subprocess.Popen[bytes], *, stays: bool, answers: bool) -> None:
+    async def _end_process(self, process: subprocess.Popen[bytes], *, leave_running: bool, is_responsive: bool) -> None:
         """Wait for the supervisor to exit, and kill it on timeout.
 
-        With `stays`, leave it running. If it no longer responds (`answers` is false), do not wait before killing it.
+        With `leave_running`, do neither. Unless it `is_responsive`, kill it without waiting.
         """
         launch.close_pipes(process)
-        if stays and process.poll() is None:
+        if leave_running and process.poll() is None:
             process.returncode = 0  # the supervisor is meant to outlive this process, so do not wait for it
             return
         try:
-            self.exit_code = await asyncio.to_thread(process.wait, _END_WITHIN_S if answers else 0)
+            self.exit_code = await asyncio.to_thread(process.wait, _END_WITHIN_S if is_responsive else 0)
         except subprocess.TimeoutExpired:
             process.send_signal(signal.SIGKILL)  # its child processes exit with it
             self.exit_code = await asyncio.to_thread(process.wait)
@@ -369,7 +373,7 @@ def _remove_stale_run_dirs(run_dir: Path) -> None:
     rundir.remove_stale(run_dir.parent)
 
 
-def _user() -> str:
+def _default_client_name() -> str:
     try:
         return getpass.getuser()
     except (KeyError, OSError):

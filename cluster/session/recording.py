@@ -52,11 +52,11 @@ class Frame(msgspec.Struct, frozen=True):
 
 
 class _Index:
-    """The result of one scan of the file, up to `offset`. `left_out` has the offsets of frames known to be damaged."""
+    """The result of one scan of the file, up to `offset`. The frames at `excluded_offsets` count as damaged."""
 
-    def __init__(self, offset: int, left_out: frozenset[int] = frozenset()) -> None:
+    def __init__(self, offset: int, excluded_offsets: frozenset[int] = frozenset()) -> None:
         self.offset = offset
-        self.left_out = left_out
+        self.excluded_offsets = excluded_offsets
         self.frames: list[Frame] = []
         self.histories: list[int] = []
         self.turns: list[int] = []
@@ -66,22 +66,22 @@ class _Index:
         self.damaged_from = -1  # the offset of the first damaged frame
         self.holes = 0  # damaged frames that may have contained client history
         self.newer = Counter[str]()  # skipped items from a newer version, by type name
-        self.cut = ""  # why the scan stopped before the end of the file, or ""
+        self.stop_reason = ""  # why the scan stopped before the end of the file, or ""
         self._known = frozenset[NodeId]()
         self._frame_times: list[tuple[Micros, Micros]] = []  # the earliest and latest timestamp of each frame
         self._events = 0
 
-    def take(self, content: FrameContent | None, after: int, *, hole: bool) -> None:
+    def add_frame(self, content: FrameContent | None, after: int, *, may_hold_history: bool) -> None:
         """Index the frame from `offset` to `after`.
 
-        `content` is None if the frame is unreadable. `hole` says whether it may have contained client history.
+        `content` is None if the frame is unreadable. With `may_hold_history`, client history may be lost with it.
         """
         batch = () if content is None else content.events
         known = nodes_if_plausible(batch, self._known, whole=not self.damaged)
-        if content is None or known is None or self.offset in self.left_out:
+        if content is None or known is None or self.offset in self.excluded_offsets:
             self.damaged_from = self.damaged_from if self.damaged else self.offset
             self.damaged += 1
-            self.holes += content is None and hole
+            self.holes += content is None and may_hold_history
             return
         self.newer.update(content.unknown)
         if content.lines:
@@ -139,7 +139,7 @@ class Recording:
             implausible = self._scan(index)
             if not implausible or attempt == _SCANS_MAX:
                 break
-            index = _Index(start, index.left_out | implausible)
+            index = _Index(start, index.excluded_offsets | implausible)
         self.frames = index.frames
         self.damaged = index.damaged
         self.holes = index.holes
@@ -147,25 +147,24 @@ class Recording:
         self._chapter_events = index.chapter_events
         self._turns = index.turns
         events = self.count if self.frames else 0
-        lost = (
+        damage_note = (
             f"damaged frames skipped: {index.damaged}, the first at offset {index.damaged_from}"
             if index.damaged
             else ""
         )
-        if index.newer or lost or index.cut:
-            problems = "; ".join(filter(None, (unknown_types_text(index.newer), lost, index.cut)))
+        if index.newer or damage_note or index.stop_reason:
+            problems = "; ".join(filter(None, (unknown_types_text(index.newer), damage_note, index.stop_reason)))
             self.note = f"{self.path}: {problems} ({events} events readable)"
         if not self.frames:
             raise UsageError(self.note or f"{self.path} contains no events")
         if not isinstance(self.event(0), LabOpened):
-            raise UsageError(
-                f"{self.path} cannot be replayed: the lab's start event is missing{f' ({lost})' if lost else ''}"
-            )
+            details = f" ({damage_note})" if damage_note else ""
+            raise UsageError(f"{self.path} cannot be replayed: the lab's start event is missing{details}")
 
     def _scan(self, index: _Index) -> frozenset[int]:
         """Scan the file into `index`. Return the offsets of frames with implausible times, to exclude in a rescan."""
         size = Path(self.path).stat().st_size
-        more = True
+        can_resync = True
         while index.offset < size:
             events_only = False
             try:
@@ -176,20 +175,20 @@ class Recording:
             except ProtocolError as error:
                 content = None
                 after = size
-                index.cut = f"{error}: playback stops there"
-            if content is None and more:
+                index.stop_reason = f"{error}: playback stops there"
+            if content is None and can_resync:
                 # The length itself may be damaged, so resynchronize by searching for the start of the next frame.
                 following = self._next_frame_after(index.offset + HEADER_BYTES + 1)
-                more = following is not None
+                can_resync = following is not None
                 if following is not None:
                     after = following
-                    index.cut = ""
-            elif content is None and not index.cut:
+                    index.stop_reason = ""
+            elif content is None and not index.stop_reason:
                 # A second bad frame, and no frame start follows. Stop, because the garbage may be a gigabyte long.
-                index.cut = f"damaged at offset {index.offset}: playback stops there"
+                index.stop_reason = f"damaged at offset {index.offset}: playback stops there"
                 after = size
-            if not index.cut:
-                index.take(content, after, hole=not events_only)
+            if not index.stop_reason:
+                index.add_frame(content, after, may_hold_history=not events_only)
             index.offset = after
         return index.implausible_frames()
 

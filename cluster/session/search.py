@@ -16,7 +16,7 @@ from cluster.telemetry.fold import fold
 from cluster.telemetry.view import EMPTY, LogLine
 
 POSITIONS_MAX = 2_000  # the limit on stored positions; more than any timeline has columns
-_EVENTS_AT_ONCE = 200  # events to apply between two checks of the deadline
+_EVENTS_PER_DEADLINE_CHECK = 200  # events to apply between two checks of the deadline
 
 
 class Search:
@@ -27,25 +27,25 @@ class Search:
         self._recording = recording
         self._matches = matches
         self._view = EMPTY
-        self._next = 0
-        self._least_distance_us = (recording.ended_us - recording.began_us) // POSITIONS_MAX
+        self._next_event = 0
+        self._min_distance_us = (recording.ended_us - recording.began_us) // POSITIONS_MAX
 
     def advance(self, for_s: float) -> SearchMatches:
         """Search for up to `for_s` seconds, and return all matches so far."""
         until_s = time.monotonic() + for_s
         at_us = list(self.hits.at_us)
         lines = self.hits.lines
-        while self._next < self._recording.count and time.monotonic() < until_s:
-            last = min(self._next + _EVENTS_AT_ONCE, self._recording.count)
-            for event in self._recording.events(self._next, last):
+        while self._next_event < self._recording.count and time.monotonic() < until_s:
+            last = min(self._next_event + _EVENTS_PER_DEADLINE_CHECK, self._recording.count)
+            for event in self._recording.events(self._next_event, last):
                 total = self._view.log_total
                 self._view = fold(self._view, event)
                 if self._view.log_total == total or not self._matches(self._view.log[-1]):
                     continue
                 lines += 1
                 position_us = max(0, self._view.latest_event_us - self._recording.began_us)
-                if not at_us or position_us - at_us[-1] > self._least_distance_us:
+                if not at_us or position_us - at_us[-1] > self._min_distance_us:
                     at_us.append(position_us)
-            self._next = last
-        self.hits = SearchMatches(tuple(at_us), lines, whole=self._next == self._recording.count)
+            self._next_event = last
+        self.hits = SearchMatches(tuple(at_us), lines, whole=self._next_event == self._recording.count)
         return self.hits

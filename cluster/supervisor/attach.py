@@ -278,7 +278,7 @@ class LabAttachServer(AttachServer[AttachedClient]):
 
     Args:
         on_command: Runs a command line. The response arrives as a `CommandDone` event.
-        on_deserted: Called with False when the last operator (a client that is not an observer) has left, and
+        on_operator_left: Called with False when the last operator (a client that is not an observer) has left, and
             with True when an operator asks to end the lab. Returns whether the lab ends.
         on_debug_request: Handles a debugger's request to set breakpoints or to continue.
     """
@@ -287,13 +287,13 @@ class LabAttachServer(AttachServer[AttachedClient]):
         self,
         event_hub: EventHub,
         on_command: CommandHandler,
-        on_deserted: Callable[[bool], bool],
+        on_operator_left: Callable[[bool], bool],
         on_debug_request: Callable[[SetBreakpoints | ResumeNodes], None],
     ) -> None:
         super().__init__(ATTACHED_CLIENTS_MAX)
         self._event_hub = event_hub
         self.on_command = on_command
-        self._on_operator_left = on_deserted
+        self._on_operator_left = on_operator_left
         self.on_debug_request = on_debug_request
         self.has_had_operator = False
         event_hub.listen(self._broadcast)

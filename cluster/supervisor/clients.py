@@ -94,7 +94,7 @@ class WorkloadClients:
         self.on_history = on_history
         self.connected: dict[str, ClientConnection] = {}
         self._waiters: list[asyncio.Future[None]] = []  # callers of `pick` that wait for the first client
-        self.rate_each = 0.0
+        self.rate_per_client = 0.0
         self._members: MembersChanged | None = None
 
     def greet(self, connection: ControlConnection, name: str) -> ClientConnection:
@@ -102,7 +102,7 @@ class WorkloadClients:
         if name in self.connected:
             raise ProtocolError(f"client {name} is already connected")
         client = self.connected[name] = ClientConnection(self, connection, name)
-        client.send(SetRate(self.rate_each))
+        client.send(SetRate(self.rate_per_client))
         if self._members is not None:
             client.send(self._members)
         for waiter in self._waiters:
@@ -128,11 +128,11 @@ class WorkloadClients:
         clients = list(self.connected.values())
         return clients[number % len(clients)] if clients else None
 
-    def set_rate(self, each: float) -> None:
+    def set_rate(self, rate: float) -> None:
         """Set the operations per second of each client."""
-        self.rate_each = each
+        self.rate_per_client = rate
         for client in self.connected.values():
-            client.send(SetRate(each))
+            client.send(SetRate(rate))
 
     def set_members(self, members: MembersChanged) -> None:
         self._members = members

@@ -31,7 +31,7 @@ from cluster.telemetry.script import preconditions
 from cluster.telemetry.script.leader_request import COMMAND_TIMEOUT_US
 from cluster.telemetry.script.results import repetition_client_name
 
-_WAITING_MAX = 32
+_PENDING_COMMANDS_MAX = 32
 _OPERATION_WITHIN_S = COMMAND_TIMEOUT_US / SECOND
 
 # A plain string is the message of a successful command.
@@ -44,7 +44,7 @@ class CommandExecutor:
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
-        self._waiting: set[asyncio.Task[None]] = set()
+        self._pending_commands: set[asyncio.Task[None]] = set()
         self._expectations = Expectations(lab.event_hub, lab.checkers)
         self._leader_requests = LeaderRequests(lab.event_hub, lab.nodes)
         self._resetting = False
@@ -70,8 +70,8 @@ class CommandExecutor:
             return
         task = self._lab.tasks.create_task(self._respond_later(issuer, request, text, pending))
         if not isinstance(command, model.Expect):  # an open expectation occupies no node and no client
-            self._waiting.add(task)
-            task.add_done_callback(self._waiting.discard)
+            self._pending_commands.add(task)
+            task.add_done_callback(self._pending_commands.discard)
 
     async def _respond_later(self, issuer: str, request: int, text: str, pending: Awaitable[Response]) -> None:
         try:
@@ -105,7 +105,7 @@ class CommandExecutor:
             return self._begin(resolved, roster, issuer, text)
         if isinstance(resolved, model.Every):
             return self._repeat(resolved, roster, issuer, text)
-        return _VERBS[type(resolved)](self, resolved, issuer)
+        return _HANDLERS[type(resolved)](self, resolved, issuer)
 
     def _down_nodes(self) -> list[NodeId]:
         """Return the nodes that have no process or whose process is being killed."""
@@ -283,8 +283,8 @@ class CommandExecutor:
     def _check_can_wait(self) -> None:
         """Raise `UsageError` if the lab is frozen or too many commands are pending."""
         self._check_not_frozen()
-        if len(self._waiting) >= _WAITING_MAX:
-            raise UsageError(f"too many pending commands (maximum {_WAITING_MAX}): wait for one to finish")
+        if len(self._pending_commands) >= _PENDING_COMMANDS_MAX:
+            raise UsageError(f"too many pending commands (maximum {_PENDING_COMMANDS_MAX}): wait for one to finish")
 
     def _check_not_frozen(self) -> None:
         if self._lab.leases.frozen:
@@ -321,7 +321,7 @@ class CommandExecutor:
 
     def _run_client_operation(self, verb: str, key: str, value: str, mode: str) -> CommandAnswer:
         self._check_can_wait()
-        number = len(self._waiting)
+        number = len(self._pending_commands)
 
         async def operate() -> CommandResult:
             client = await self._lab.clients.pick(number, _OPERATION_WITHIN_S)
@@ -357,7 +357,7 @@ def _lease_result(lease: Lease) -> CommandResult:
     return CommandResult(CommandOutcome.DONE, f"#{lease.id} {display_command(lease.text)}", fault=lease.id)
 
 
-_VERBS: dict[type, Callable[[CommandExecutor, Any, str], CommandAnswer]] = {
+_HANDLERS: dict[type, Callable[[CommandExecutor, Any, str], CommandAnswer]] = {
     model.Undo: CommandExecutor._undo,
     model.Wipe: CommandExecutor._wipe,
     model.Freeze: CommandExecutor._freeze,

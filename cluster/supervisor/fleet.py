@@ -33,11 +33,11 @@ class ManagedProcess:
     """The desired and actual state of one node or workload client."""
 
     name: str
-    recipe: LaunchBuilder  # builds the launch parameters for each start
+    build_launch: LaunchBuilder
     is_node: bool
     # Desired state.
-    wanted: bool = False  # should have a process
-    held: bool = False  # should be paused
+    should_run: bool = False
+    should_pause: bool = False
     why: str = "started"  # the reason to report with the next change
     # Actual state.
     epoch: int = 0  # incremented on every start
@@ -49,8 +49,8 @@ class ManagedProcess:
     ready: bool = False
     log: Path = Path()  # shared by all epochs
     # Signals that were sent but not yet reported by the kernel. Any other report was caused from outside.
-    stop_due: bool = False
-    continue_due: bool = False
+    is_stop_pending: bool = False
+    is_continue_pending: bool = False
 
 
 class Fleet:
@@ -83,7 +83,7 @@ class Fleet:
         return bool(self._members[name].process)
 
     def should_run(self, name: str) -> bool:
-        return self._members[name].wanted
+        return self._members[name].should_run
 
     def never_started(self, name: str) -> bool:
         """Return whether the member still awaits its first start. A lab starts its processes in stages."""
@@ -109,23 +109,23 @@ class Fleet:
     def set_running(self, name: str, running: bool, why: str) -> None:
         """Start the member, or kill it with SIGKILL."""
         member = self._members[name]
-        member.wanted = running
+        member.should_run = running
         member.why = why
         self._reconcile(member)
 
     def set_paused(self, name: str, paused: bool, why: str) -> None:
         """Pause or resume the member. The setting also applies to processes that start later."""
         member = self._members[name]
-        if member.held != paused:
-            member.held = paused
+        if member.should_pause != paused:
+            member.should_pause = paused
             member.why = why
             self._reconcile(member)
 
     def terminate(self, name: str) -> None:
         """Ask a process to exit with SIGTERM. This is for shutdown, and is not a fault."""
         member = self._members[name]
-        member.wanted = False
-        member.held = False
+        member.should_run = False
+        member.should_pause = False
         member.why = "the lab ended"
         if member.process:
             if member.stopped:
@@ -133,34 +133,34 @@ class Fleet:
             self._children.signal(member.process, signal.SIGTERM)
 
     def _reconcile(self, member: ManagedProcess) -> None:
-        if member.process and not member.wanted:
+        if member.process and not member.should_run:
             if not member.killed:
                 member.killed = True
                 self._children.signal(member.process, signal.SIGKILL)
-        elif member.process and member.held and not member.stopped:
+        elif member.process and member.should_pause and not member.stopped:
             self._stop(member)
-        elif member.process and member.stopped and not member.held:
+        elif member.process and member.stopped and not member.should_pause:
             self._continue(member)
-        elif not member.process and member.wanted:
+        elif not member.process and member.should_run:
             self._start(member)
 
     def _stop(self, member: ManagedProcess) -> None:
-        member.stopped = member.stop_due = True
+        member.stopped = member.is_stop_pending = True
         self._children.signal(member.process, signal.SIGSTOP)
 
     def _continue(self, member: ManagedProcess) -> None:
         member.stopped = False
-        member.continue_due = True
+        member.is_continue_pending = True
         self._children.signal(member.process, signal.SIGCONT)
 
     def _start(self, member: ManagedProcess) -> None:
         member.epoch += 1
         member.process = f"{member.name}.{member.epoch}"
-        member.stopped = member.killed = member.ready = member.stop_due = member.continue_due = False
+        member.stopped = member.killed = member.ready = member.is_stop_pending = member.is_continue_pending = False
         self._by_process[member.process] = member
-        entry, payload, member.log = member.recipe(member.epoch)
+        entry, payload, member.log = member.build_launch(member.epoch)
         self._children.spawn(member.process, entry, payload, member.log)
-        if member.held:
+        if member.should_pause:
             self._reconcile(member)
 
     # ---- actual state -------------------------------------------------------------------------------------------
@@ -175,8 +175,10 @@ class Fleet:
                 member.pid = pid
                 self._report_state(member, "starting", member.why)
             case Stopped():
-                self._report_state(member, "paused", member.why if member.stop_due else f"SIGSTOP {FROM_OUTSIDE}")
-                member.stop_due = False
+                self._report_state(
+                    member, "paused", member.why if member.is_stop_pending else f"SIGSTOP {FROM_OUTSIDE}"
+                )
+                member.is_stop_pending = False
             case Continued():
                 self._process_continued(member)
             case Exited(status=status):
@@ -189,16 +191,16 @@ class Fleet:
         self._report_state(
             member,
             "up" if member.ready else "starting",
-            member.why if member.continue_due else f"SIGCONT {FROM_OUTSIDE}",
+            member.why if member.is_continue_pending else f"SIGCONT {FROM_OUTSIDE}",
         )
-        member.continue_due = False
+        member.is_continue_pending = False
         if member.stopped:
             self._stop(member)  # resumed from outside while it should be paused
 
     def handle_zygote_lost(self) -> None:
         """Mark every process as down: the zygote's children die with it."""
         for member in list(self._by_process.values()):
-            member.wanted = False
+            member.should_run = False
             member.why = ZYGOTE_GONE
             self._process_ended(member, Exit(member.why, "", None, (), by_itself=False))
 
@@ -212,11 +214,11 @@ class Fleet:
 
     def _process_ended(self, member: ManagedProcess, exit: Exit) -> None:
         del self._by_process[member.process]
-        expected = member.killed or not member.wanted
+        expected = member.killed or not member.should_run
         if member.killed:
             why = f"{exit.signal or exit.how} ({member.why})"
         else:
-            why = exit.how if member.wanted else member.why
+            why = exit.how if member.should_run else member.why
         member.process = ""
         member.stopped = False
         self._report_state(member, "down", why)
@@ -233,7 +235,7 @@ class Fleet:
                 exit_seen.set_result(None)
 
     def _report_unexpected_exit(self, member: ManagedProcess, pid: int, exit: Exit) -> None:
-        member.wanted = False  # no automatic restart
+        member.should_run = False  # no automatic restart
         if not member.is_node:
             self._event_hub.emit(NodeComplaint("", now_us(), f"workload client {member.name} terminated: {exit.how}"))
         event = UnexpectedExit(

@@ -49,7 +49,7 @@ class Members:
     Attributes:
         ports: The port of every node in the lab, including nodes outside the Raft membership.
         voters: The initial voters.
-        policy: The policy for processes that start from now on.
+        policy: The policy for processes that start from now on. `Tuner` keeps it up to date.
     """
 
     def __init__(

@@ -57,12 +57,12 @@ EXIT_NOT_CLEAN = 1
 _TICK_S = 0.25
 
 
-def run(spec: LabSpec, ui_pipe: int, answer: BinaryIO) -> int:
+def run(spec: LabSpec, ui_pipe: int, response_pipe: BinaryIO) -> int:
     """Run a lab until it ends, and return the exit code.
 
     Args:
         ui_pipe: A pipe that reaches EOF when the UI process exits.
-        answer: Receives the startup response, `Opened` or `NotOpened`.
+        response_pipe: Receives the startup response, `Opened` or `NotOpened`.
     """
     with ExitStack() as stack:
         try:
@@ -77,21 +77,21 @@ def run(spec: LabSpec, ui_pipe: int, answer: BinaryIO) -> int:
             location = _prepare_location(spec, run_dir, stack)
             zygote_log = run_dir.path / "log" / "zygote.log"
             zygote_pid, channel = fork_zygote(spec.preloads, str(zygote_log))
-            records = _Records(spec, run_dir)
-            stack.callback(records.close)
+            output_files = _OutputFiles(spec, run_dir)
+            stack.callback(output_files.close)
             _log_to(run_dir.path / "log" / "supervisor.log")
         except (UsageError, ProtocolError) as error:
-            return _refuse(answer, str(error), usage=True)
+            return _report_startup_failure(response_pipe, str(error), usage=True)
         except EnvironmentFailed as error:
-            return _refuse(answer, str(error), usage=False)
+            return _report_startup_failure(response_pipe, str(error), usage=False)
         except OSError as error:
-            return _refuse(
-                answer,
+            return _report_startup_failure(
+                response_pipe,
                 describe_limit_error(error) or f"{error.filename or 'the system'}: {error.strerror}",
                 usage=False,
             )
         clean = asyncio.run(
-            _serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), records, ui_pipe, answer)
+            _serve(spec, location, ProcessOwner(zygote_pid, channel, zygote_log), output_files, ui_pipe, response_pipe)
         )
         return EXIT_CLEAN if clean else EXIT_NOT_CLEAN
 
@@ -112,7 +112,7 @@ def with_seed(spec: LabSpec) -> LabSpec:
     return msgspec.structs.replace(spec, seed=1 + secrets.randbelow(0xFFFF)) if spec.seed is None else spec
 
 
-def _refuse(response_pipe: BinaryIO, why: str, *, usage: bool) -> int:
+def _report_startup_failure(response_pipe: BinaryIO, why: str, *, usage: bool) -> int:
     """Send `NotOpened` to the UI process, and return the exit code for a usage or an environment error."""
     response_pipe.write(STARTUP_ANSWER.encode(NotOpened(why, usage)))
     response_pipe.flush()
@@ -150,7 +150,7 @@ def _log_to(path: Path) -> None:
     install_lossy_stderr()  # a full disk must not prevent an orderly shutdown after a bug
 
 
-class _Records:
+class _OutputFiles:
     """The files that a lab writes: the client history and the optional recording."""
 
     def __init__(self, spec: LabSpec, run_dir: rundir.RunDir) -> None:
@@ -208,7 +208,7 @@ async def _serve(
     spec: LabSpec,
     location: LabLocation,
     children: ProcessOwner,
-    records: _Records,
+    output_files: _OutputFiles,
     ui_pipe: int,
     response_pipe: BinaryIO,
 ) -> bool:
@@ -222,14 +222,14 @@ async def _serve(
 
     event_hub = EventHub()
     tasks = asyncio.TaskGroup()
-    lab = Lab(spec, location, event_hub, children, tasks, records.line)
+    lab = Lab(spec, location, event_hub, children, tasks, output_files.line)
     attach_server = LabAttachServer(
         event_hub,
         CommandExecutor(lab).execute,
-        partial(_end_if_deserted, lab, end),
+        partial(_end_unless_kept, lab, end),
         partial(handle_debug_request, lab.nodes, lab.time),
     )
-    relay = DebugRelay(lab.time, attach_server, records.turns)
+    relay = DebugRelay(lab.time, attach_server, output_files.turns)
     collector = Collector(
         lab.fleet,
         event_hub,
@@ -239,7 +239,7 @@ async def _serve(
         relay.forward_turns,
         relay.forward_breakpoint_hit,
     )
-    event_hub.listen(records.event)
+    event_hub.listen(output_files.event)
     event_hub.listen(lab.checkers.handle_event)
     event_hub.listen(lab.handle_event)
 
@@ -259,7 +259,7 @@ async def _serve(
             response_pipe.close()
             lab.open()
             startup.complete(lab)
-            tasks.create_task(_run_periodic_work(lab, records, attach_server))
+            tasks.create_task(_run_periodic_work(lab, output_files, attach_server))
             why = await ending
             raise _LabEnded
     except* _LabEnded:
@@ -268,10 +268,10 @@ async def _serve(
         traceback.print_exception(failures)
         why = f"the supervisor failed: {failures.exceptions[0]}"
         failed = True
-    records.flush()
-    records.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
+    output_files.flush()
+    output_files.report_write_failures(event_hub)  # now, because clients receive nothing after `LabClosed`
     clean = await end_lab(lab, children, collector, attach_server, why)
-    records.flush()
+    output_files.flush()
     lab.save_committed()
     return clean and not failed
 
@@ -280,7 +280,7 @@ class _LabEnded(Exception):
     """Raised in the task group's body to cancel its tasks before the shutdown."""
 
 
-def _end_if_deserted(lab: Lab, end: Callable[[str], None], requested: bool) -> bool:
+def _end_unless_kept(lab: Lab, end: Callable[[str], None], requested: bool) -> bool:
     """End the lab if an operator requested it, or if the last one left and it is not kept. Return whether it ends."""
     if not requested and lab.kept:
         return False
@@ -313,7 +313,7 @@ async def _watch_ui_pipe(
     tasks.create_task(watch())
 
 
-async def _run_periodic_work(lab: Lab, records: _Records, attach_server: LabAttachServer) -> None:
+async def _run_periodic_work(lab: Lab, output_files: _OutputFiles, attach_server: LabAttachServer) -> None:
     """Emit heartbeats and counters, run the checkers and flush the recording, until cancelled."""
     tick = 0
     while True:
@@ -323,10 +323,10 @@ async def _run_periodic_work(lab: Lab, records: _Records, attach_server: LabAtta
         lab.checkers.tick(now_us(), read_us)
         if tick % 2 == 0:
             lab.event_hub.emit(lab.checkers.take_op_counts(now_us()))
-        records.flush()
+        output_files.flush()
         lab.save_committed()
         if attach_server.has_had_operator:  # before that, no operator would see the event
-            records.report_write_failures(lab.event_hub)
+            output_files.report_write_failures(lab.event_hub)
         tick += 1
         await asyncio.sleep(_TICK_S)
 
@@ -341,7 +341,7 @@ def main() -> int:
     try:
         spec = read_spec(stream)
     except ProtocolError as error:
-        return _refuse(response_pipe, str(error), usage=True)
+        return _report_startup_failure(response_pipe, str(error), usage=True)
     os.dup2(null, 0)
     os.close(null)
     return run(spec, ui_pipe, response_pipe)

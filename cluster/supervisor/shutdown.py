@@ -16,7 +16,7 @@ from cluster.supervisor.lab import Lab
 from cluster.telemetry.events import ENDED_WITH_LAB, FreezeChanged, LabClosed
 
 _TERMINATE_WITHIN_S = 0.4
-_ZYGOTE_S = 1.0
+_ZYGOTE_EXIT_WITHIN_S = 1.0
 _DISCONNECT_WITHIN_S = 0.5
 
 
@@ -37,7 +37,7 @@ async def end_lab(
         for name in names:
             lab.fleet.set_running(name, False, "the lab ended")
 
-    result = await children.shut_down(grace_s=_TERMINATE_WITHIN_S, zygote_s=_ZYGOTE_S, kill=kill)
+    result = await children.shut_down(grace_s=_TERMINATE_WITHIN_S, zygote_s=_ZYGOTE_EXIT_WITHIN_S, kill=kill)
     problems = [f"{name.partition('.')[0]} did not exit" for name in sorted(result.survivors)]
     if not lab.fleet.none_stopped:
         problems.append("a process was still paused")

@@ -86,4 +86,4 @@ class TimeControl:
         for lease in self._leases.set_pace(pace, at_us):
             self._faults.announce(lease)
         self._faults.reconcile()
-        self._clients.set_rate(self._clients.rate_each)
+        self._clients.set_rate(self._clients.rate_per_client)

@@ -53,8 +53,8 @@ _OPERATOR_EVENTS = (e.LabOpened, e.FaultBegan, e.FaultEnded, e.TuningChanged, e.
 _EFFECT_DELAY_US: Micros = SECOND // 10
 _EFFECTS = (e.PlanChanged, e.ProcessChanged)
 DESCRIPTIONS_MAX = 6
-_DISK = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
-_VIOLATED = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
+_DISK_VERBS = {"hang": "hangs", "fail": "fails", "slow": "slows down"}
+_VIOLATION_TEXTS = {"acked": "acknowledged writes are lost", "linearizable": "the client history is not linearizable"}
 
 
 class Chapter(msgspec.Struct, frozen=True):
@@ -170,7 +170,7 @@ class _OutlineBuilder:
         self._view = EMPTY
         self._open_chapters: list[_OpenChapter] = []
         self._leader_spans: list[LeaderSpan] = []
-        self._is_calm = True
+        self._is_uneventful = True
         # While there is no leader: the event index and time at which the last one was lost, and its term.
         self._lost_leader: tuple[int, Micros, LeaderTerm] | None = None
 
@@ -206,7 +206,7 @@ class _OutlineBuilder:
             self._note_lost_leader(self._view.latest_event_us + QUIET_US)
         zero_us = self._view.lab.at_us if self._view.lab is not None else 0
         led = tuple(LeaderSpan(max(0, led.at_us - zero_us), led.term) for led in self._leader_spans)
-        return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_calm)
+        return Outline(tuple(chapter.closed(zero_us) for chapter in self._open_chapters), led, calm=self._is_uneventful)
 
     def _add(self, number: int, at_us: Micros, description: str, event: e.Event | None = None) -> None:
         """Add a description to the current chapter, or start a new chapter with it."""
@@ -214,7 +214,7 @@ class _OutlineBuilder:
         is_violation = isinstance(event, e.LightChanged) and event.state == "violated"
         is_first_election = isinstance(event, e.RoleTaken) and len(self._open_chapters) == len(self._view.reigns) == 1
         if not (is_first_election or isinstance(event, e.LabOpened | e.LabClosed)):
-            self._is_calm = False
+            self._is_uneventful = False
         quiet_us = OPERATOR_QUIET_US if by_operator else QUIET_US
         if (
             not self._open_chapters
@@ -315,7 +315,7 @@ def _fault_began_text(before: ClusterView, view: ClusterView, event: e.FaultBega
             return _without_time(event.text)
         case "disk":
             command = _parse_fault(event.text)
-            return f"disk {_DISK[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
+            return f"disk {_DISK_VERBS[command.mode] if isinstance(command, model.Disk) else 'fault'} on {subject}"
         case "wipe":
             return f"disk wiped on {subject}"
     return f"{_without_time(event.text)} starts"
@@ -350,8 +350,8 @@ def _check_text(before: ClusterView, view: ClusterView, event: e.LightChanged) -
     same = previous.state == event.state if previous is not None else event.state == "ok"
     if same:
         return ""
-    if event.state == "violated" and event.light in _VIOLATED:
-        return _VIOLATED[event.light]
+    if event.state == "violated" and event.light in _VIOLATION_TEXTS:
+        return _VIOLATION_TEXTS[event.light]
     return f"{display_check(event.light)} {event.state}"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-_LONG = re.compile(r"\b(\d{4,}) ms\b")
+_LONG_MILLISECONDS = re.compile(r"\b(\d{4,}) ms\b")
 
 
 def format_duration(duration_us: int) -> str:
@@ -14,4 +14,8 @@ def format_duration(duration_us: int) -> str:
 
 def humanize_durations(reason: str) -> str:
     """Rewrite each duration of 1000 ms or more in the text as seconds."""
-    return _LONG.sub(lambda found: format_duration(int(found[1]) * 1_000), reason) if " ms" in reason else reason
+    return (
+        _LONG_MILLISECONDS.sub(lambda found: format_duration(int(found[1]) * 1_000), reason)
+        if " ms" in reason
+        else reason
+    )

@@ -1,7 +1,8 @@
 """All telemetry events, as one closed union. Screens, monitors and recordings consume them.
 
 Recordings store each event's tag and field order, and `faultline export` writes its class name and field names, so none
-of these may change.
+of these may change. Some stored names differ from the terms in use elsewhere: a "light" is the status of a check, a
+"seat" is an attached client, a "mistake" is an injected bug, and a "belief" is what a node knows about a peer.
 
 Invariants:
 - `at_us` is the machine's monotonic clock, which all processes share, read where the event occurred.

@@ -25,15 +25,15 @@ from cluster.telemetry.durations import format_duration, humanize_durations
 from cluster.telemetry.freeze import apply_freeze_change, apply_pause_change, process_state, with_clock_pace
 from cluster.telemetry.heartbeat_reports import with_heartbeat_report
 from cluster.telemetry.leader_terms import begin_leader_term, end_leader_terms, resign
-from cluster.telemetry.outages import with_partition, with_process_change
+from cluster.telemetry.outages import with_connectivity, with_process_change
 from cluster.telemetry.partition_sides import apply_sides
 from cluster.telemetry.presence import apply_client_change
 from cluster.telemetry.series import with_new_sample
 from cluster.telemetry.verdicts import classify_verdict
 from cluster.telemetry.view import (
+    CHECKS_MAX,
     EXITS_MAX,
     FAULTS_MAX,
-    LIGHTS_MAX,
     RUMOURS_MAX,
     TUNINGS_MAX,
     UNDOABLE_TUNINGS_MAX,
@@ -408,7 +408,7 @@ def _fault_ended(view: ClusterView, event: e.FaultEnded) -> ClusterView:
 
 def _plan_changed(view: ClusterView, event: e.PlanChanged) -> ClusterView:
     view = view if view.frozen else with_clock_pace(view, event.at_us, event.plan.pace)
-    return with_partition(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
+    return with_connectivity(apply_sides(replace(view, plan=event.plan), event.sides), event.at_us)
 
 
 def _command_done(view: ClusterView, event: e.CommandDone) -> ClusterView:
@@ -427,7 +427,7 @@ def _ops_counted(view: ClusterView, event: e.OpsCounted) -> ClusterView:
 
 def _check_changed(view: ClusterView, event: e.LightChanged) -> ClusterView:
     before = view.lights.get(event.light)
-    view = replace(view, lights=keep_newest({**view.lights, event.light: event}, LIGHTS_MAX))
+    view = replace(view, lights=keep_newest({**view.lights, event.light: event}, CHECKS_MAX))
     if (before is not None and before.state == event.state) or (before is None and event.state == "ok"):
         return view
     evidence = describe_check(event)

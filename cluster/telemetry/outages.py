@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.core.types import Micros, NodeId
-from cluster.telemetry.view import PARTITIONS_MAX, PROCESS_CHANGES_MAX, ClusterView, Partition, ProcessChange
+from cluster.telemetry.view import PARTITIONS_MAX, PROCESS_CHANGES_MAX, ClusterView, Connectivity, ProcessChange
 
 
 class Outage(msgspec.Struct, frozen=True):
@@ -30,13 +30,13 @@ def with_process_change(view: ClusterView, at_us: Micros, node: NodeId, state: s
     return replace(view, process_changes=changes[-PROCESS_CHANGES_MAX:])
 
 
-def with_partition(view: ClusterView, at_us: Micros) -> ClusterView:
+def with_connectivity(view: ClusterView, at_us: Micros) -> ClusterView:
     """Append the view's current connectivity to its history, unless it is unchanged."""
     blocked = {(link.source, link.target) for link in view.plan.links if link.cut}
     outgoing = Counter(source for source, _ in blocked)
     incoming = Counter(target for _, target in blocked)
     peers = max(1, len(view.nodes) - 1)
-    current = Partition(
+    current = Connectivity(
         at_us,
         view.sides,
         cannot_send=tuple(node for node in view.nodes if outgoing[node] >= peers),
@@ -69,7 +69,7 @@ def outages(view: ClusterView, observer: NodeId, peer: NodeId) -> list[Outage]:
     return sorted([*process_outages(view, peer), *_to_periods(connectivity)], key=lambda outage: outage.began_us)
 
 
-def _separates(partition: Partition, observer: NodeId, peer: NodeId) -> bool:
+def _separates(partition: Connectivity, observer: NodeId, peer: NodeId) -> bool:
     """Return whether no heartbeat of `peer` can reach `observer`, by the rule that classifies suspicions."""
     if peer in partition.cannot_send or observer in partition.cannot_receive:
         return True

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from cluster.telemetry import events as e
-from cluster.telemetry.view import SEATS_MAX, ClusterView
+from cluster.telemetry.view import CLIENTS_MAX, ClusterView
 
 
 def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
@@ -14,8 +14,8 @@ def apply_client_change(view: ClusterView, event: e.SeatChanged) -> ClusterView:
         tuple(client for client in names if client != event.seat) for names in (view.seats, view.operators)
     )
     if event.joined:
-        clients = (*clients, event.seat)[-SEATS_MAX:]
-        operators = operators if event.observer else (*operators, event.seat)[-SEATS_MAX:]
+        clients = (*clients, event.seat)[-CLIENTS_MAX:]
+        operators = operators if event.observer else (*operators, event.seat)[-CLIENTS_MAX:]
     return replace(view, seats=clients, operators=operators)
 
 

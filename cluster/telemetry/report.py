@@ -63,13 +63,13 @@ class Reporter:
         self._tunings = TuningReport()
         self._violations = CappedList[Entry](VIOLATIONS_REPORTED_MAX)
         self._exits = CappedList[e.UnexpectedExit](EXITS_MAX)
-        self._refused = CappedList[Entry](REFUSALS_REPORTED_MAX)
+        self._rejected = CappedList[Entry](REFUSALS_REPORTED_MAX)
         self._needless = CappedList[Entry](REFUSALS_REPORTED_MAX)
         self._expectations = CappedList[Entry](EXPECTATIONS_REPORTED_MAX)
         self._missed = 0
         self._other_commands = CappedList[Entry](OTHER_COMMANDS_REPORTED_MAX)
         self._repetitions: dict[str, bool] = {}  # client name of an `every` -> whether its command ever succeeded
-        self._refused_repetitions: dict[str, Entry] = {}  # the first rejection of those that never did
+        self._rejected_repetitions: dict[str, Entry] = {}  # the first rejection of those that never did
         self._acked_lost_max = 0
         self.violated = False
         self.has_failed_process = False  # a process ended without a signal from outside
@@ -171,15 +171,15 @@ class Reporter:
         if event.seat in self._repetitions:
             self._record_repetition(event, entry)
         elif not event.ok:
-            self._refused.append(entry)
+            self._rejected.append(entry)
 
     def _record_repetition(self, event: e.CommandDone, entry: Entry) -> None:
         """Record one execution of an `every`. It is listed under `refused` once, and only if it never succeeded."""
         if event.ok:
             self._repetitions[event.seat] = True
-            self._refused_repetitions.pop(event.seat, None)
+            self._rejected_repetitions.pop(event.seat, None)
         elif not self._repetitions[event.seat]:
-            self._refused_repetitions.setdefault(event.seat, entry)
+            self._rejected_repetitions.setdefault(event.seat, entry)
 
     def _record_check(self, event: e.LightChanged, before: e.LightChanged | None) -> None:
         """Record each violation once: a violated check is reported again with every later update."""
@@ -233,19 +233,19 @@ class Reporter:
         lab = self.view.lab
         ops = view.ops
         unanswered = [{"text": line.command.canonical(), "answer": NO_RESPONSE.detail} for line in self.script.pending]
-        refused_late = [*self._refused_repetitions.values(), *unanswered]
+        rejected_at_end = [*self._rejected_repetitions.values(), *unanswered]
         capped: dict[str, CappedList[Any]] = {
             "verdicts": self._verdicts,
             "violations": self._violations,
             "unexpected_exits": self._exits,
-            "refused": self._refused,
+            "refused": self._rejected,
             "needless": self._needless,
             "expectations": self._expectations,
             "other_commands": self._other_commands,
             "tunings": self._tunings.periods,
         }
         totals = {name: entries.total for name, entries in capped.items()}
-        totals["refused"] += len(refused_late)
+        totals["refused"] += len(rejected_at_end)
         return {
             "run": lab.run if lab else None,
             "version": lab.version if lab else None,
@@ -265,7 +265,7 @@ class Reporter:
             "unexpected_exits": [self._exit(exit) for exit in self._exits.items],
             "script": [line.document() for line in self.script.results.snapshot()],
             "other_commands": self._other_commands.items,
-            "refused": [*self._refused.items, *refused_late],
+            "refused": [*self._rejected.items, *rejected_at_end],
             "needless": self._needless.items,
             "expectations": self._expectations.items,
             "ops": {

@@ -45,8 +45,8 @@ RUMOURS_MAX = 8
 EXITS_MAX = 100
 # Higher than a real lab can reach. These limits protect against damaged recordings.
 FAULTS_MAX = 300
-LIGHTS_MAX = 100  # check statuses
-SEATS_MAX = 100  # attached clients
+CHECKS_MAX = 100
+CLIENTS_MAX = 100
 SPEEDS_MAX = 64
 TUNINGS_MAX = 64
 UNDOABLE_TUNINGS_MAX = 200
@@ -229,7 +229,7 @@ class ProcessChange(msgspec.Struct, frozen=True, array_like=True, gc=False):
     state: str
 
 
-class Partition(msgspec.Struct, frozen=True, array_like=True):
+class Connectivity(msgspec.Struct, frozen=True, array_like=True):
     """The connectivity from `since_us` until the next entry. A healthy network has one side.
 
     Attributes:
@@ -303,7 +303,7 @@ class ClusterView(msgspec.Struct, frozen=True):
     undoable_tunings: tuple[TuningChanged, ...] = ()  # the `tune` commands that have not been reverted, oldest first
     heartbeat_reports: dict[NodeId, tuple[HeartbeatReport, ...]] = {}  # by observer, oldest first
     process_changes: tuple[ProcessChange, ...] = ()  # oldest first
-    partitions: tuple[Partition, ...] = ()  # oldest first
+    partitions: tuple[Connectivity, ...] = ()  # oldest first
 
     @property
     def tuning(self) -> Tuning | None:

@@ -89,7 +89,7 @@ Exit codes:
 """
 
 
-def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
+def _complete_bug_names(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     from cluster.commands.settings import bug_settings
 
     return [name for name in sorted(bug_settings()) if name.startswith(incomplete)]
@@ -118,10 +118,10 @@ def _mistakes(ctx: click.Context, param: click.Parameter, incomplete: str) -> li
 @click.option(
     "--break",
     "--bug",
-    "made",
+    "bugs",
     multiple=True,
     metavar="BUG",
-    shell_complete=_mistakes,
+    shell_complete=_complete_bug_names,
     callback=list_bugs_if_requested,
     help="Inject a protocol bug (repeatable). `--break '?'` lists the bugs.",
 )
@@ -160,7 +160,7 @@ def command(
     profile: str,
     seed: int | None,
     rate: float,
-    made: tuple[str, ...],
+    bugs: tuple[str, ...],
     tuning: tuple[TuningChange, ...],
     record: str,
     messages: bool,
@@ -199,7 +199,7 @@ def command(
         voters=voters or 0,
         seed=seed,
         profile=corrected_spelling(profile, PROFILES),
-        mistakes=tuple(corrected_spelling(name, bug_settings()) for name in made),
+        mistakes=tuple(corrected_spelling(name, bug_settings()) for name in bugs),
         keep=keep,
         record=record,
         turns=messages,
@@ -211,7 +211,7 @@ def command(
     check_spec(spec := apply_stored_membership(spec))
     if record:
         check_recording_path(record)
-    steps = _script(script, nodes_of(spec), optional=is_script_optional)
+    steps = _load_script(script, nodes_of(spec), optional=is_script_optional)
     _check_data(data, nodes_of(spec), damaged=damaged)
     if headless:
         from tui.cli.headless import run_headless
@@ -287,7 +287,7 @@ def _run_length(for_us: Micros | None, steps: list[ScriptLine]) -> Micros:
     return for_us
 
 
-def _script(path: str, nodes: tuple[NodeId, ...], *, optional: bool = False) -> list[ScriptLine]:
+def _load_script(path: str, nodes: tuple[NodeId, ...], *, optional: bool = False) -> list[ScriptLine]:
     """Read the script. With `optional` (no `--script` was given), empty standard input means no script."""
     if not path:
         return []

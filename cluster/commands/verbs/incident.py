@@ -15,7 +15,7 @@ from cluster.core.types import Micros
 HITS_MAX = 1_000
 TEXT_CHARS_MAX = 200
 ACTIONS = ("pause", "crash", "term", "delay")
-_NEED_TIME = ("pause", "delay")
+_ACTIONS_WITH_DURATION = ("pause", "delay")
 _COUNT = re.compile(r"[1-9][0-9]{0,3}\Z")
 _FIELD = re.compile(r"([a-z][a-z_]*)=([^=]+)\Z")
 
@@ -76,8 +76,8 @@ class Arm(BaseCommand, frozen=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        lasts = f" {write_duration(self.for_us)}" if self.for_us else ""
-        return f"arm {self.failpoint}@{self.process} {self.action}{lasts}"
+        duration = f" {write_duration(self.for_us)}" if self.for_us else ""
+        return f"arm {self.failpoint}@{self.process} {self.action}{duration}"
 
     def predicted_effect(self) -> str:
         length = write_duration(self.for_us) if self.for_us else ""
@@ -181,7 +181,7 @@ def _arm(line: Line) -> Arm:
     for_us = 0
     if line.words:
         for_us = parse_duration_word(line.words.pop(0), "a duration such as 2s")
-    elif action.key in _NEED_TIME:
+    elif action.key in _ACTIONS_WITH_DURATION:
         raise incomplete_command(line.text, "a duration such as 2s")
     line.end()
     point, _, process = failpoint.partition("@")

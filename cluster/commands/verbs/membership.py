@@ -129,7 +129,7 @@ VERBS = (
         usage="remove T",
         group="protocol",
         words=("T",),
-        help="Remove nodes from the Raft group; their processes keep running.",
+        help="Remove nodes from the cluster membership; their processes keep running.",
         undo="add the nodes again",
         example="remove n3",
     ),

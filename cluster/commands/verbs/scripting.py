@@ -36,8 +36,8 @@ class Every(BaseCommand, frozen=True, kw_only=True):
     for_us: Micros = 0
 
     def canonical(self) -> str:
-        lasts = f" for {write_duration(self.for_us)}" if self.for_us else ""
-        return f"every {write_duration(self.every_us)}{lasts} {self.command.canonical()}"
+        duration = f" for {write_duration(self.for_us)}" if self.for_us else ""
+        return f"every {write_duration(self.every_us)}{duration} {self.command.canonical()}"
 
     def expressions(self) -> tuple[Targets, ...]:
         return self.command.expressions()
@@ -111,8 +111,8 @@ def _expect(line: Line) -> Expect:
     if absent or (line.words and line.words[0].key == "a"):
         line.words.pop(0)
     first = line.take("leader, writes, or a node and its state")
-    alone = not line.words or line.words[0].key in _DURATION_WORDS
-    if first.key in CLUSTER_CONDITIONS and (absent or alone):
+    is_whole_condition = not line.words or line.words[0].key in _DURATION_WORDS
+    if first.key in CLUSTER_CONDITIONS and (absent or is_whole_condition):
         condition = first.key
         targets = Targets()
     elif absent or not starts_with_target(line, first):

@@ -129,8 +129,8 @@ def test_slowest_link_still_delivers_one_message() -> None:
 @pytest.mark.parametrize(("messages", "size"), [(3, 10), (100, 40)])
 def test_delay_queue_is_bounded(monkeypatch: pytest.MonkeyPatch, messages: int, size: int) -> None:
     """The limit is on messages in the first case, and on bytes in the second."""
-    monkeypatch.setattr(fault_shim, "HELD_MESSAGES_MAX", messages)
-    monkeypatch.setattr(fault_shim, "HELD_BYTES_MAX", 120)
+    monkeypatch.setattr(fault_shim, "DELAYED_MESSAGES_MAX", messages)
+    monkeypatch.setattr(fault_shim, "DELAYED_BYTES_MAX", 120)
     edge = Edge(LinkFault("n1", "n2", delay_us=MS))
     for _ in range(5):
         edge.send(bytes(size))

@@ -276,7 +276,7 @@ async def _some_turns() -> None:
 async def test_workload_command_sets_the_rate(lab: FakeLab) -> None:
     assert lab.order("workload on") == "workload: 40 operations per second"
     assert lab.order("workload 7") == "workload: 7 operations per second"
-    assert lab.lab.clients.rate_each == 7
+    assert lab.lab.clients.rate_per_client == 7
     assert lab.order("workload off") == "workload off"
     assert lab.order("workload on") == "workload: 7 operations per second"  # the previous rate
 

@@ -12,12 +12,12 @@ from cluster.telemetry import events as e
 from cluster.telemetry.command_outcome import CommandOutcome
 from cluster.telemetry.fold import RULES, fold, fold_all
 from cluster.telemetry.view import (
+    CHECKS_MAX,
+    CLIENTS_MAX,
     EMPTY,
     FAULTS_MAX,
     LEADER_TERMS_MAX,
-    LIGHTS_MAX,
     LOG_LINES_MAX,
-    SEATS_MAX,
     SERIES_MAX,
     ClusterView,
 )
@@ -208,7 +208,7 @@ def test_active_faults_checks_and_clients_are_bounded() -> None:
         ]
         flood += [e.LightChanged(1, f"light {number}", "ok", "", 1)]
     view = folded(*flood)
-    assert (len(view.faults), len(view.lights), len(view.seats)) == (FAULTS_MAX, LIGHTS_MAX, SEATS_MAX)
+    assert (len(view.faults), len(view.lights), len(view.seats)) == (FAULTS_MAX, CHECKS_MAX, CLIENTS_MAX)
     assert view.seats[-1] == "s399"
 
 

@@ -110,7 +110,7 @@ def test_unknown_bug_error_lists_the_known_bugs(capsys: pytest.CaptureFixture[st
 
 
 def test_bug_names_are_completed() -> None:
-    assert live._mistakes(None, None, "forget") == ["forget_vote_on_restart"]  # type: ignore[arg-type]
+    assert live._complete_bug_names(None, None, "forget") == ["forget_vote_on_restart"]  # type: ignore[arg-type]
 
 
 def test_help_lists_all_script_keywords(capsys: pytest.CaptureFixture[str]) -> None:
