@@ -195,7 +195,7 @@ async def test_undo_ends_only_the_operators_own_faults(lab: FakeLab) -> None:
     lab.order("pause n1", "ada")
     lab.order("pause n2", "bob")
     assert lab.order("undo", "ada") == "ended #1 pause n1"
-    assert lab.refused("undo", "ada") == "nothing to undo: you have no active faults"
+    assert lab.refused("undo", "ada") == "nothing to undo: you have no active faults or tunings"
     assert (lab.process("n1"), lab.process("n2")) == ("up", "paused")
     assert lab.order("heal", "ada") == "ended #2 pause n2"  # heal ends every operator's faults
 
