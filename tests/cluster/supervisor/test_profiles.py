@@ -115,7 +115,7 @@ def test_voters_are_the_first_nodes(nodes: int, voters: int, named: int) -> None
         ({"workload_rate": float("nan")}, "the workload rate must be 0 to 100000 operations per second, not nan"),
         ({"clients": 0}, "the workload must have 1 to 32 clients, not 0"),
         ({"mistakes": ("prevote",)}, "unknown bug 'prevote' (did you mean 'pre_vote'?)"),
-        ({"mistakes": ("heartbeat_us",)}, "unknown bug 'heartbeat_us'"),
+        ({"mistakes": ("inflight_max",)}, "unknown bug 'inflight_max'"),
     ],
 )
 def test_invalid_spec_is_rejected_with_a_reason(change: dict[str, object], reason: str) -> None:

@@ -49,7 +49,7 @@ def test_run_must_cover_each_expectation_window() -> None:
 def test_script_is_read_in_any_supported_encoding(saved: bytes, tmp_path: Path) -> None:
     script = tmp_path / "drill.txt"
     script.write_bytes(saved)
-    assert [(line.at_us // SECOND, line.command.canonical()) for line in live._script(str(script), ())] == [
+    assert [(line.at_us // SECOND, line.command.canonical()) for line in live._load_script(str(script), ())] == [
         (1, "crash leader"),
         (3, "restart all"),
     ]
